@@ -1,4 +1,4 @@
-//! What the check observes of a process.
+//! What the check observes of a process: the lines that it prints, and its traffic with Redis.
 
 /// Milliseconds. A point in time counts from the start of the scenario.
 pub(crate) type Millis = u64;
@@ -24,15 +24,18 @@ pub(crate) struct Request {
     pub(crate) seen: Millis,
 }
 
-/// All text in an event is [`escaped`].
+/// Something that a process did or received. All text in an event is [`escaped`], and a `usize` is
+/// the number of a connection.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// The program printed a step, no earlier than `not_before`.
+    /// The program printed `step NAME TOKEN` for one step of its work, no earlier than
+    /// `not_before`.
     Step {
         name: String,
         token: u64,
         not_before: Millis,
     },
+    /// The program printed `stop NAME TOKEN`, to say that it has ended its work under this grant.
     Stop {
         name: String,
         token: u64,

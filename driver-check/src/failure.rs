@@ -20,6 +20,7 @@ impl From<io::Error> for Failure {
     }
 }
 
+/// A likely mistake in the tested program. [`advice`](Self::advice) describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mistake {
     CachedClock,
@@ -41,6 +42,7 @@ pub(crate) enum Mistake {
 }
 
 impl Mistake {
+    /// Returns the error that fails the program for this mistake.
     pub(crate) fn found<T>(self, observation: impl Into<String>) -> Outcome<T> {
         Err(Failure::Program(self, observation.into()))
     }

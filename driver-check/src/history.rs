@@ -13,6 +13,7 @@ pub(crate) struct History {
     omitted: usize,
 }
 
+/// A line of the history. It occurred `count` times, from the time `first` to the time `last`.
 struct Entry {
     first: Millis,
     last: Millis,

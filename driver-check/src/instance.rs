@@ -15,13 +15,16 @@ pub(crate) struct Instance {
     pub(crate) id: ProcessId,
     pub(crate) process: Process,
     pub(crate) proxy: Proxy,
+    /// The process's open connections to Redis.
     pub(crate) links: Vec<Link>,
     /// Whether replies to lock requests are held back.
     pub(crate) withhold: bool,
     pub(crate) exited: Option<Millis>,
+    /// Receives each new connection from the proxy.
     taps: UnboundedReceiver<Tap>,
+    /// How many connections the process has opened.
     connections: usize,
-    /// Everything that it printed before this time has been read.
+    /// Everything that the process printed before this time has been read.
     read_until: Millis,
 }
 
@@ -53,14 +56,15 @@ impl Instance {
         self.connections == 0 && self.exited.is_none()
     }
 
-    /// Closes its connections, and lets new ones work.
+    /// Closes the process's connections, and lets new ones work.
     pub(crate) fn cut(&mut self) {
         self.proxy.cut();
         self.proxy.swallow(false);
         self.links.clear();
     }
 
-    /// Returns what it has done since the last call. The proxy must not have run since `now`.
+    /// Returns what the process has done since the last call. The proxy must not have run since
+    /// `now`.
     pub(crate) fn poll(&mut self, now: Millis) -> io::Result<Vec<Event>> {
         if self.exited.is_some() {
             return Ok(Vec::new());

@@ -21,6 +21,7 @@ impl Lines {
 
     /// Returns the new lines, escaped, and whether they are all that has been written.
     pub(crate) fn read(&mut self) -> io::Result<(Vec<String>, bool)> {
+        // `has_ended` means that the pipe is closed, and `is_empty` that all of it has been read.
         let (has_ended, is_empty) =
             match (&self.pipe).take(LIMIT as u64).read_to_end(&mut self.partial) {
                 Ok(length) => (length < LIMIT, length < LIMIT),

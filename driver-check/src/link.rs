@@ -12,7 +12,8 @@ use crate::{
     protocol::{self, Command},
 };
 
-/// How long a client that pipelines its self-check gets to send the next query unprompted.
+/// How long [`Link::probe`] waits before it delivers a reply. A client that pipelines its
+/// self-check sends its next query within this time, without having received a reply.
 const PIPELINE_GAP: Millis = 30;
 
 pub(crate) struct Link {
@@ -25,7 +26,8 @@ pub(crate) struct Link {
     is_behind: bool,
     /// When to deliver one of the withheld replies.
     next_delivery: Option<Millis>,
-    /// How many queries of a self-check in a row were prompted by the reply to another command.
+    /// How many queries of a self-check in a row the program sent only after it had received the
+    /// reply to another command.
     prompted: usize,
 }
 
@@ -91,13 +93,15 @@ impl Link {
         if let Command::SelfCheck(index) = command {
             events.extend(self.probe(*index, now));
         }
-        // A lock whose host ignored CLOSE sends its handshake on the old socket.
+        // A lock tells its driver to close the connection with the action CLOSE. If the driver
+        // ignores that, the lock's new handshake arrives on the old socket.
         if *command == Command::Hello && self.unanswered.contains(&Command::Select) {
             events.push(Event::Desynchronised(connection));
         }
     }
 
-    /// Detects an ignored CLOSE with version 0.1.2, whose self-check sends one query at a time.
+    /// Detects an ignored CLOSE in a program that uses Tenure 0.1.2, whose self-check sends one
+    /// query at a time. `index` is the position of the query that has just arrived.
     ///
     /// Each query is answered with one older, withheld reply. A client that counts its replies
     /// keeps waiting, but one that treats the connection as new sends its next query.

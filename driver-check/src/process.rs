@@ -1,4 +1,7 @@
 //! A child process that cannot outlive the check.
+//!
+//! Each child has a *watchdog*: a shell that pauses and resumes it on request, and kills it when
+//! the check closes the shell's input.
 
 use std::{
     ffi::OsStr,
@@ -11,8 +14,9 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 use crate::lines::Lines;
 
-/// Reads a process ID, and then signals for its group and its descendants. It kills them at the end
-/// of its input, which comes however the check ends.
+/// The watchdog's script. It reads the child's process ID, and then `STOP` and `CONT` lines, which
+/// it sends as signals to the child's group and descendants. It kills them all at the end of its
+/// input, which comes however the check ends.
 const WATCHDOG: &str = r#"
 tree() { echo "$1"; for child in $(cat /proc/"$1"/task/*/children); do tree "$child"; done; }
 send() { [ "$pid" ] && kill -s "$1" -- "-$pid" $(tree "$pid"); }
@@ -22,7 +26,8 @@ while read -r word; do case $word in STOP | CONT) send "$word" ;; *) pid=$word ;
 send KILL
 "#;
 
-/// The child reports its own ID, so the program never runs unknown to the watchdog.
+/// The script that starts the program. It first writes its own process ID to the watchdog's input,
+/// so the program never runs unknown to the watchdog.
 const LAUNCHER: &str = r#"echo $$ >&0 && exec "$@" </dev/null"#;
 
 /// A running program. Dropping it kills the process and all that it started.
@@ -47,11 +52,13 @@ impl Process {
         Ok(Self { child, watchdog, stdout, stderr })
     }
 
+    /// Pauses the process if `on` is true, and otherwise resumes it.
     pub(crate) fn pause(&self, on: bool) -> io::Result<()> {
         input_of(&self.watchdog)?.write_all(if on { b"STOP\n" } else { b"CONT\n" })
     }
 
-    /// Describes how it ended, if it has. It is not reaped, so its ID stays safe to signal.
+    /// Describes how the process ended, if it has. It is not reaped, so its ID stays safe to
+    /// signal.
     pub(crate) fn status(&self) -> io::Result<Option<String>> {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let status = waitid(WaitId::Pid(Pid::from_child(&self.child)), options)?;

@@ -66,7 +66,7 @@ impl Command {
         }
     }
 
-    /// Returns whether `value` is its reply, and not a message of a subscription.
+    /// Returns whether `value` is this command's reply, and not a message of a subscription.
     pub(crate) fn is_answered_by(&self, value: Value<'_>) -> bool {
         let (Value::Array(items) | Value::Push(items)) = value else { return true };
         let kind = items.iter().next().and_then(|it| it.as_text()).unwrap_or_default();
@@ -88,6 +88,7 @@ fn script_requests(keys: &[&[u8]], args: &[&[u8]], seen: Millis) -> Option<Vec<R
     };
 
     match (keys, ttl(args)) {
+        // A single acquire names the lock and the token counter.
         ([key, counter], Some(_)) if is_reserved(counter) => {
             Some(vec![request(Verb::Acquire, key, args)?])
         }
@@ -101,6 +102,7 @@ fn script_requests(keys: &[&[u8]], args: &[&[u8]], seen: Millis) -> Option<Vec<R
             });
             requests.collect()
         }
+        // A single release has no TTL.
         ([key], None) => Some(vec![request(Verb::Release, key, args)?]),
         // One renewal, or a batch of them.
         (_, Some(_)) if args.len() == 2 * keys.len() => {

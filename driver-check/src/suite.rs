@@ -22,7 +22,7 @@ const SHORTEST_TTL: Millis = 2_000;
 const LONGEST_TTL: Millis = 8_000;
 
 /// How many scenarios run at once.
-const LANES: usize = 4;
+const THREADS: usize = 4;
 
 /// A scenario's failure.
 struct Finding {
@@ -58,7 +58,8 @@ pub(crate) fn passes(program: &[OsString], seed: u64) -> io::Result<bool> {
 fn run_first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
     while let Some(finding) = run(&FIRST, *settings, &|| false)? {
         if finding.mistake == Mistake::NoWork {
-            // A TTL in the wrong unit is too short to be accepted, so only a long one shows it.
+            // The program may take milliseconds for microseconds. Its TTL is then too short to be
+            // accepted, and it sends nothing. With 1,000 times the TTL, its request shows that.
             let long = Settings { ttl: settings.ttl * 1_000, ..*settings };
             let probe = run(&TTL_PROBE, long, &|| false)?;
             return Ok(match probe {
@@ -76,7 +77,7 @@ fn run_first(settings: &mut Settings<'_>) -> io::Result<Option<Finding>> {
     Ok(None)
 }
 
-/// Runs the other scenarios on [`LANES`] threads, and prints their results in the order of the
+/// Runs the other scenarios on [`THREADS`] threads, and prints their results in the order of the
 /// list. A failure cancels the scenarios after it, but not those before it.
 fn run_others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
     let next = &AtomicUsize::new(0);
@@ -87,7 +88,7 @@ fn run_others(settings: Settings<'_>) -> io::Result<Option<Finding>> {
     thread::scope(|scope| {
         // There is one channel per scenario, and each thread gets a copy of all senders.
         let (senders, results): (Vec<_>, Vec<_>) = OTHERS.iter().map(|_| mpsc::channel()).unzip();
-        for senders in vec![senders; LANES] {
+        for senders in vec![senders; THREADS] {
             scope.spawn(move || {
                 while let index = next.fetch_add(1, SeqCst)
                     && index < first_failed.load(SeqCst)

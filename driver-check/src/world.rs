@@ -1,4 +1,8 @@
 //! Runs one scenario's server and copies of the program, and passes their events to the judge.
+//!
+//! A *copy* is one instance of the tested program, which is restarted whenever it exits. Each copy
+//! reaches Redis through a proxy of its own. A scenario advances in *ticks*: the proxies run
+//! briefly, and then everything new that the copies have done is judged.
 
 use std::{ffi::OsString, io, time::Duration};
 
@@ -20,6 +24,7 @@ use crate::{
 /// About how long a tick takes on an idle machine. Tokio adds up to a millisecond to a sleep.
 const TICK: Millis = 4;
 const RESTART_DELAY: Millis = 300;
+/// How long a copy may take to open its first connection.
 const START_LIMIT: Millis = 60_000;
 
 #[derive(Clone, Copy)]
@@ -76,14 +81,16 @@ impl<'a> World<'a> {
         self.origin.elapsed().as_millis().try_into().unwrap_or(Millis::MAX)
     }
 
-    /// Starts copies of the program. Each is started again when it exits.
+    /// Starts `copies` copies of the program, which lock the space-separated `names` and take
+    /// `steps` steps of work in a row. Each is started again when it exits.
     pub(crate) fn start(&mut self, copies: usize, steps: u64, names: &str) -> Outcome {
         self.args = format!("{} {steps} {names}", self.ttl);
         self.copies = (0..copies).map(|_| self.spawn()).collect::<io::Result<_>>()?;
         Ok(())
     }
 
-    /// Records that the check does `action` to a copy, and returns the copy.
+    /// Notes in the history that the check does `action` to a copy. Returns the copy, so that the
+    /// caller can do it.
     pub(crate) fn act(&mut self, action: &str, copy: usize) -> &mut Instance {
         self.history.note(self.now(), &format!("{action} process {}", self.copies[copy].id));
         &mut self.copies[copy]
@@ -96,7 +103,7 @@ impl<'a> World<'a> {
 
     /// Stops or restarts the server, as the copies see it. It keeps its data, and loses its
     /// scripts.
-    pub(crate) fn stop_server(&mut self, stopped: bool) -> Outcome {
+    pub(crate) fn set_server_stopped(&mut self, stopped: bool) -> Outcome {
         self.history
             .note(self.now(), if stopped { "stops the server" } else { "restarts the server" });
         self.is_server_stopped = stopped;
@@ -124,7 +131,7 @@ impl<'a> World<'a> {
 
     /// Runs until `condition` holds, and returns false if ten TTLs pass first. Time is counted in
     /// ticks, so the limit grows on a slow machine. A program's start has a separate limit.
-    pub(crate) fn reaches(&mut self, condition: impl Fn(&Self) -> bool) -> Outcome<bool> {
+    pub(crate) fn run_until(&mut self, condition: impl Fn(&Self) -> bool) -> Outcome<bool> {
         let mut starting = 0;
         let mut running = 0;
         while !condition(self) {
@@ -141,10 +148,10 @@ impl<'a> World<'a> {
         Ok(true)
     }
 
-    /// Like [`reaches`](Self::reaches), but a timeout fails the program.
+    /// Like [`run_until`](Self::run_until), but a timeout fails the program.
     pub(crate) fn wait_for(&mut self, what: &str, condition: impl Fn(&Self) -> bool) -> Outcome {
         let start = self.now();
-        if self.reaches(condition)? {
+        if self.run_until(condition)? {
             return Ok(());
         }
         let seconds = (self.now() - start) / 1_000;

@@ -22,7 +22,7 @@ impl<H: Host> Alarm<H> {
     pub(crate) fn wake_by(&mut self, until: Instant, host: &H, cx: &mut Context<'_>) {
         let now = host.now();
 
-        // The current sleep stays if it is still running, and ends in time.
+        // The current sleep is kept if it is still running, and ends in time.
         if let Some((end, sleep)) = &mut self.0
             && now < *end
             && *end <= until

@@ -16,11 +16,13 @@ use crate::{error::Error, host::Host};
 /// does all waiting, retrying and timing. `examples/src/bin/etcd_backend.rs` in Tenure's repository
 /// is a complete one.
 pub trait Backend {
-    /// Whether the store has reservations. It then also gets `Unwatch`, which cancels one.
+    /// Whether the store has reservations. The backend then also gets `Unwatch` requests, which
+    /// cancel a reservation.
     #[doc(hidden)]
     const HAS_RESERVATIONS: bool = false;
 
-    /// Whether the store is a lock endpoint.
+    /// Whether the store is a lock endpoint, the only store whose leases have a
+    /// [proof](crate::Guard::proof).
     #[doc(hidden)]
     const HAS_PROOFS: bool = false;
 

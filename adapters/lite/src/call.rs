@@ -1,4 +1,6 @@
 //! Drives one lease and its work: acquire, work, release.
+//!
+//! A *call* is one such sequence. A *step* is one result of the store's state machine or its I/O.
 
 use alloc::{borrow::ToOwned as _, string::String, sync::Arc};
 use core::{
@@ -25,19 +27,19 @@ use crate::{
 /// How many steps one poll takes, so that a stream that is always ready cannot block the executor.
 const STEPS_PER_POLL: usize = 64;
 
-/// Sees each step of a call.
+/// Is notified of each step of a call.
 pub(crate) trait Observer {
     fn observe(&self, _step: &Step, _config: &LeaseConfig) {}
 }
 
 impl Observer for () {}
 
-/// The state that outlasts a call.
+/// The host, the store and what is known of the last lease. It outlasts a call.
 pub(crate) struct Driver<H, S> {
     pub(crate) host: H,
     pub(crate) store: S,
-    /// Whether an acquire has not reached [`Event::Closed`], so that it may have left a lease
-    /// behind.
+    /// Whether the last acquire has yet to reach [`Event::Closed`]. Until then, the store may still
+    /// have a lease for it.
     is_active: bool,
     /// The name of the last acquire.
     name: String,
@@ -53,7 +55,7 @@ impl<H: Host, S: Machine> Driver<H, S> {
         self.is_active
     }
 
-    /// Leaves any lease to expire.
+    /// Forgets the last acquire. A lease that it has in the store is left to expire.
     pub(crate) fn reset(&mut self) {
         self.store.reset();
         self.is_active = false;
@@ -114,6 +116,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         let limit = after(self.driver.host.now(), timeout);
         // A loss is returned at once, so that the caller can stop what the work has started.
         self.close(limit, |call| matches!(call.error, Some(Error::Lost { .. }))).await;
+
         match self.error.take() {
             Some(error) => Err(error),
             None if self.driver.store.found_gone() => {
@@ -123,7 +126,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         }
     }
 
-    /// Releases what a dropped call, a loss or an unconfirmed release has left.
+    /// Releases a lease that the previous call has left in the store, because that call was
+    /// dropped, lost the lease, or got no reply to its release.
     async fn release_previous(&mut self, name: &str, wait: Wait) -> Result<(), Error> {
         // A lease on the same name would block this call, so its release is never abandoned.
         let now = self.driver.host.now();
@@ -145,7 +149,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         self.error = None;
         let cause = self.cause.take();
 
-        // The lease would take a timeout that has passed for a try, which can last much longer.
+        // If the timeout has passed, the lease would treat the acquire as a single try, which can
+        // last much longer.
         let is_late = matches!(wait, Wait::Until(timeout) if timeout <= self.driver.host.now());
         if is_late || self.driver.is_active {
             return Err(Error::Denied { reason: DenyReason::Failed(Failure::NotSent), cause });

@@ -16,7 +16,7 @@ pub(crate) struct Grant {
     pub(crate) config: LeaseConfig,
     pub(crate) token: Token,
     pub(crate) proof: Option<String>,
-    /// In microseconds, or 0 if the lease is not held.
+    /// The lease's deadline in microseconds, or 0 if the lease is not held.
     deadline: AtomicU64,
     /// Notified when the deadline becomes earlier.
     pub(crate) changed: Event,

@@ -19,6 +19,7 @@ pub(crate) struct LatePolls {
     gap: Duration,
     /// The longest gap since the last renewal.
     longest_gap: Duration,
+    /// See [`Self::head_start_end`].
     head_start_end: Instant,
 }
 
@@ -53,12 +54,14 @@ impl LatePolls {
         self.due = Instant::NEVER;
     }
 
+    /// Forgets the late polls before the current one, since the lease has survived them.
     pub(crate) const fn renewed(&mut self) {
         self.longest_gap = self.gap;
     }
 
-    /// Returns until when a renewal goes before the work. A client library needs several polls for
-    /// one request, and work that has just blocked would delay each of them.
+    /// Returns until when the work is held back after a late poll, so that a renewal can finish. A
+    /// client library needs several polls for one request, and work that has just blocked would
+    /// delay each of them.
     pub(crate) const fn head_start_end(&self) -> Instant {
         self.head_start_end
     }
@@ -68,7 +71,8 @@ impl LatePolls {
         self.gap >= self.attempt_timeout
     }
 
-    /// Adds a late poll, if there was one, to the last `failure` of a request.
+    /// Returns the cause to report for a loss: the longest late poll, the last `failure` of a
+    /// request, or both.
     pub(crate) fn cause(&self, failure: Option<&str>) -> Option<String> {
         if self.longest_gap.is_zero() {
             return failure.map(String::from);

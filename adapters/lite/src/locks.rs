@@ -142,7 +142,8 @@ impl<H: Host, S: Store> Locks<H, S> {
     }
 }
 
-/// Nothing polls an unfinished call's requests, so they must not keep their connections.
+/// Disconnects when a call is dropped unfinished. Nothing polls its requests any more, so they must
+/// not keep their connections.
 struct DisconnectOnDrop<'a, H: Host, S: Store>(&'a mut Driver<H, S>);
 
 impl<H: Host, S: Store> Drop for DisconnectOnDrop<'_, H, S> {

@@ -15,7 +15,8 @@ pub(crate) struct SelfCheck<T> {
 }
 
 impl<T: Copy> SelfCheck<T> {
-    /// How long a request waits for another's check, whose call may not be polled.
+    /// How long a request waits for a check that another request is running. That request may no
+    /// longer be polled, so this one then runs a check of its own.
     const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
     pub(crate) const fn new() -> Self {

@@ -24,12 +24,12 @@ pub type RedisOptions = Options<String>;
 pub struct Redis<C: Connect> {
     connect: C,
     options: RedisOptions,
-    /// Replaces the one in `options`.
+    /// A password that replaces the one in `options`.
     password: Option<String>,
     lock: Option<Box<Lock<String>>>,
-    /// The highest token, which outlasts `lock`.
+    /// The highest token that has been seen. It is kept when `lock` is dropped.
     highest: Option<Token>,
-    /// The socket and its number.
+    /// The number that the lock gave to the connection, and its socket.
     socket: Option<(u32, Socket<C>)>,
     /// Why the socket failed, for the lock's next error.
     socket_error: Option<String>,
@@ -59,8 +59,8 @@ impl<C: Connect> Redis<C> {
         self.password = Some(password);
     }
 
-    /// Creates the sans-IO lock, with the password and the highest token that have outlasted the
-    /// last.
+    /// Creates the sans-IO lock, and gives it the password and the highest token that were kept
+    /// from the previous one.
     fn new_lock(&self, name: &str, config: LeaseConfig) -> Result<Box<Lock<String>>, Error> {
         let lock = Lock::new(name.into(), config.into(), self.options.clone());
         let mut lock = Box::new(lock.map_err(Error::invalid)?);
@@ -137,8 +137,9 @@ impl<C: Connect> Machine for Redis<C> {
     }
 
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
-        // A reply that has arrived goes before its timeout. And if the server has closed the idle
-        // socket, a request on it would fail and wait for a retry.
+        // Poll the socket first. A reply that has arrived must be handled before its timeout. And
+        // if the server has closed the idle socket, a request on it would fail and wait for a
+        // retry.
         if self.was_idle {
             self.was_idle = false;
             self.poll_socket(host, cx);

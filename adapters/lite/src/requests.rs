@@ -26,6 +26,7 @@ use crate::{
     store::{Machine, Step},
 };
 
+/// The instance number in the IDs of the lease's requests.
 const INSTANCE: u32 = 1;
 
 /// Marks a request that the lease has not asked for, and whose outcome it ignores.
@@ -43,7 +44,8 @@ pub(crate) struct Requests<B: Backend> {
     /// When the client began to wait for this lock, which can be before this call.
     waiting_since: Instant,
     reservation: Option<Reservation>,
-    /// Whether the lease has closed. That is reported when no late grant is left to release.
+    /// Whether the lease has closed. That is reported to the call only when no late grant is left
+    /// to release.
     is_closed: bool,
 }
 
@@ -112,7 +114,8 @@ impl<B: Backend> Requests<B> {
             }
         }
 
-        // The lease's `respond_by` ends with the wait, but a later grant must still be released.
+        // The lease's own `respond_by` may be as early as the end of the wait. This one is a whole
+        // timeout, because a grant that arrives after the wait must still be released.
         let timeout = self.lease.config().attempt_timeout();
         let respond_by = after(now, timeout);
 

@@ -1,4 +1,4 @@
-//! The reservation of a waiter that no release wakes (L20).
+//! Lets a long waiter reserve the next grant (L20), in a client that polls and gets no wake-ups.
 //!
 //! A reserved lock stays idle until its waiter polls. So this waiter polls often while the lock
 //! changes hands, and backs off only behind one long holder.
@@ -14,18 +14,20 @@ pub(crate) struct Reservation {
     reserver: Reserver,
     /// The nonce of the last acquire that may have reserved.
     reserved_by: Option<Nonce>,
+    /// The token of the holder that was seen last, and since when it has been seen.
     holder: Option<Token>,
     holder_since: Instant,
 }
 
 impl Reservation {
-    /// Returns `None` for a caller that only tries.
+    /// Creates the state for a wait that began at `since`. Returns `None` for a single try, which
+    /// never reserves.
     pub(crate) fn new(since: Instant, entropy: [u8; 16], wait: Wait) -> Option<Self> {
         let reserver = Reserver::with_wake_ups(since, entropy, wait)?;
         Some(Self { reserver, reserved_by: None, holder: None, holder_since: since })
     }
 
-    /// Returns the seniority to send with a request.
+    /// Returns the seniority to send with a request, and remembers if that request may reserve.
     pub(crate) fn send(&mut self, now: Instant, kind: RequestKind) -> Seniority {
         let seniority = self.reserver.seniority(now);
         if seniority.reserves && matches!(kind, RequestKind::Acquire { .. }) {

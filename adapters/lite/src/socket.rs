@@ -21,7 +21,8 @@ pub(crate) enum Progress {
 impl<C: Connect> Socket<C> {
     pub(crate) fn send(&mut self, bytes: &[u8]) {
         if let Self::Open { unsent, is_flushed, .. } = self {
-            // Nothing is appended to a pending write, which some streams report as complete later.
+            // Each write is queued separately. A pending write must be repeated with the same
+            // bytes, because some streams report it as complete later.
             unsent.push_back(bytes.into());
             *is_flushed = false;
         }

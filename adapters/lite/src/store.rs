@@ -21,10 +21,13 @@ pub trait Machine {
         wait: Wait,
     ) -> Result<(), Error>;
 
+    /// Starts to release the lease, or to withdraw the acquire.
     fn release(&mut self, now: Instant);
 
+    /// Returns the lease's state, if it is held at `now`.
     fn held(&self, now: Instant) -> Option<Held>;
 
+    /// Returns the lease's proof, if the store is a lock endpoint.
     fn proof(&self) -> Option<String>;
 
     /// Returns whether a reply after the release showed that the lease had been lost.
@@ -43,8 +46,10 @@ pub trait Machine {
     fn reset(&mut self);
 }
 
+/// The result of [`Machine::step`].
 #[derive(Debug)]
 pub enum Step {
+    /// Something was handled, and another step can follow at once.
     Continue,
     /// A backend gave this reply, after `round_trip`.
     Replied {

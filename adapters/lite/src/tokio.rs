@@ -22,7 +22,7 @@ use crate::{
 pub fn redis(address: &str, options: RedisOptions) -> Result<Locks<Tokio, Redis<Tcp>>, Error> {
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     if host.is_empty() || host.contains(['/', '@', ' ']) || port.parse::<u16>().is_err() {
-        // It is not quoted, because a URL may contain a password.
+        // The error does not quote the address, because a URL may contain a password.
         return Err(Error::invalid(
             "the address must be HOST:PORT, not a URL: the login and the database are options; \
              for a URL or TLS, connect with redis-rs and call tenure_lite::redis_rs (feature redis-rs)",

@@ -21,6 +21,7 @@ static DRAINED: Mutex<BTreeMap<(u64, u64), Vec<u8>>> = Mutex::new(BTreeMap::new(
 #[derive(Clone)]
 pub struct CredentialFile {
     path: PathBuf,
+    /// The contents of a file that can be read only once, after that read.
     only_contents: OnceLock<Vec<u8>>,
 }
 
@@ -41,6 +42,7 @@ impl CredentialFile {
         if let Some(contents) = self.only_contents.get() {
             return Ok(contents.clone());
         }
+
         let metadata = fs::metadata(&self.path)?;
         let pipe = pipe_id(&metadata);
         let drained = || DRAINED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -51,6 +53,7 @@ impl CredentialFile {
                 drained().insert(id, contents.clone());
             }
         }
+
         if !metadata.is_file() || self.is_descriptor() {
             self.only_contents.get_or_init(|| contents.clone());
         }

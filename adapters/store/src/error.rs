@@ -125,7 +125,8 @@ pub enum ConnectError {
     Unsafe(String),
 }
 
-/// Ends the text of [`ConnectError::not_primary`]. The variant `Unsafe` has no other field.
+/// The end of the text of [`ConnectError::not_primary`]. It marks that error as temporary, because
+/// the variant `Unsafe` has no field for this.
 const IN_FAILOVER: &str = " (during a failover, try again)";
 
 impl ConnectError {

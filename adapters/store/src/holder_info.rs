@@ -27,6 +27,7 @@ impl HolderInfo {
     pub const MAX_TEXT: usize = 255;
 
     /// The longest result of [`encode`](Self::encode), in bytes.
+    // Two texts in which each byte may take three characters, and room for the other fields.
     pub const MAX_ENCODED: usize = 6 * Self::MAX_TEXT + 70;
 
     /// Creates the description of a holder.
@@ -70,6 +71,7 @@ impl HolderInfo {
     }
 }
 
+/// Cuts `text` to at most [`HolderInfo::MAX_TEXT`] bytes, between characters, and encodes it.
 fn escape(text: &str) -> String {
     let kept = (0..=HolderInfo::MAX_TEXT.min(text.len())).rev().find_map(|end| text.get(..end));
     utf8_percent_encode(kept.unwrap_or_default(), ESCAPED).to_string()
@@ -105,6 +107,7 @@ mod tests {
         let long = "é".repeat(1000);
         let encoded = info(&long, Some(&long)).encode();
         assert!(encoded.len() <= HolderInfo::MAX_ENCODED);
+        // Each `é` has two bytes, so 127 of them fit into 255.
         assert_eq!(HolderInfo::decode(encoded.as_bytes()).unwrap().host, "é".repeat(127));
     }
 

@@ -7,8 +7,8 @@ use crate::{Call, StoreError};
 /// A store that takes a semaphore's slot and the shared hold on its name in one request.
 #[doc(hidden)]
 pub trait Permits: Send + Sync {
-    /// Executes `permit`, whose kind is the request of `call`. After a `Watch`, the release of a slot,
-    /// of the queue or of the name wakes the caller.
+    /// Executes `permit`, whose kind is the request of `call`. After a `Watch`, the caller is woken
+    /// by the release of a slot, of the semaphore's queue lock, or of the lock on its name.
     fn execute_permit<'a>(&'a self, call: Call<'a>, permit: PermitRequest) -> PermitFuture<'a>;
 }
 

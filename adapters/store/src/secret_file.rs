@@ -28,7 +28,8 @@ impl Rotating<Secret> {
 }
 
 fn read(option: &str, path: &str, source: &CredentialFile) -> Result<Secret, ConnectError> {
-    // The password itself may have been written in the place of the path.
+    // An error quotes `path` only if it looks like one, because the password itself may have been
+    // written in its place.
     let is_path = (path.starts_with('/')
         || path.starts_with("./")
         || path.starts_with("~/")

@@ -39,7 +39,8 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
 
     /// Reads the state of `lock` without acquiring it.
     ///
-    /// The result is for diagnostics only. Never base a decision on it (invariant S27).
+    /// The result is for diagnostics only. It may be out of date, so never base a decision on it
+    /// (invariant S27).
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a>;
 
     /// Returns the nodes, if this store consists of several servers that grant a lock by majority.
@@ -85,7 +86,8 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
         None
     }
 
-    /// Returns the one-request permits, if the store has them. The default is `None`.
+    /// Returns the store's way to acquire a semaphore's permit in one request, if it has one. The
+    /// default is `None`.
     #[doc(hidden)]
     fn permits(&self) -> Option<&dyn Permits> {
         None

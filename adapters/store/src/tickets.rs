@@ -4,7 +4,7 @@ use tenure_core::{Detached, LeaseConfig};
 
 use crate::{AdminFuture, LockName};
 
-/// What a store needs so that its leases can be handed over to another process.
+/// What a store needs so that its leases can be transferred to another process with a ticket.
 ///
 /// A renewal must never shorten a lease in such a store, because one that arrives late would undo an
 /// extension. The caller sets the timeouts, and may repeat each request.
@@ -35,10 +35,11 @@ pub trait Tickets: Send + Sync {
 pub struct TicketScope {
     /// The kind of store, such as `redis`.
     pub kind: &'static str,
-    /// The database. A store refuses the tickets of another.
+    /// The database. A store refuses the tickets of another database.
     pub database: String,
-    /// The key prefix or the schema. A store refuses the tickets of another.
+    /// The key prefix or the schema. A store refuses the tickets of another namespace.
     pub namespace: String,
-    /// The server's address. It may differ between clients, so it only explains a missing grant.
+    /// The server's address. It may differ between clients, so it is not checked, and only helps to
+    /// explain why a grant was not found.
     pub address: String,
 }

@@ -1,4 +1,4 @@
-//! Every spelling of an address gives its clean form.
+//! Tests that every spelling of an address gives its *clean form*, the normalised URL.
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
@@ -6,6 +6,8 @@ use std::{env, fs, path::Path};
 
 use tenure_store::StoreAddress;
 
+/// Returns the input and the expected result of each line of `addresses.tsv`. The result is the
+/// clean form, or `!` and a part of the error. In the file, `=` stands for an unchanged input.
 fn cases() -> impl Iterator<Item = (String, &'static str)> {
     let lines = include_str!("addresses.tsv").lines();
     // On Windows, such a path gets the current drive.
@@ -29,6 +31,7 @@ fn cases() -> impl Iterator<Item = (String, &'static str)> {
 
 #[test]
 fn each_spelling_gives_its_clean_form_or_says_what_to_write() {
+    // A clean form must parse to itself, and an error must not quote the password `secret`.
     let wrong = cases().filter_map(|(input, expected)| {
         let (right, got) = match (StoreAddress::parse(&input), expected.strip_prefix('!')) {
             (Ok(address), _) => {
@@ -82,6 +85,8 @@ fn a_password_file_takes_the_place_of_the_password() {
         let url = StoreAddress::resolve("postgres", &text);
         url.map_or_else(|error| error.to_string(), |url| url.expose().to_owned())
     };
+
+    // Each case has the file's contents, the address, and the resolved URL.
     for (content, text, expected) in [
         ("a@b \r\n", "mysql://u@h/d?password_file=FILE", "mysql://u:a%40b%20@h/d"),
         ("\u{feff}p", "redis://h?password-file=FILE&queue=fair", "redis://:p@h?queue=fair"),
@@ -92,6 +97,8 @@ fn a_password_file_takes_the_place_of_the_password() {
     ] {
         assert_eq!(resolve(content, text), expected);
     }
+
+    // Here the last field is a part of the error.
     for (content, text, cause) in [
         ("\n", "redis://h?password_file=FILE", "is empty"),
         ("secret\nsecret", "redis://h?password_file=FILE", "several lines"),

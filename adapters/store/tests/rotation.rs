@@ -12,6 +12,8 @@ fn the_last_valid_password_outlasts_a_rotation() {
     assert!(StoreAddress::resolve_rotating("redis", &url).is_err());
     fs::write(&file, "first\n").unwrap();
     let password = StoreAddress::resolve_rotating("redis", &url).unwrap().1.unwrap();
+
+    // An empty, missing (`None`) or malformed file leaves the last valid password.
     for (contents, expected) in [
         (Some(""), "first"),
         (Some("second"), "second"),
@@ -24,7 +26,8 @@ fn the_last_valid_password_outlasts_a_rotation() {
     assert_eq!(format!("{password:?}"), "Rotating(..)");
 }
 
-/// It runs in a child process, because the working directory is shared with other tests.
+/// The test runs itself in a child process, because the working directory is shared with other
+/// tests.
 #[test]
 fn a_relative_path_keeps_its_file() {
     const IN_CHILD: &str = "TENURE_TEST_CHANGES_DIRECTORY";
@@ -35,6 +38,7 @@ fn a_relative_path_keeps_its_file() {
         let report = String::from_utf8_lossy(&output.stdout);
         return assert!(report.contains("ok. 1 passed"), "{report}");
     }
+
     let [first, other] = ["first", "other"].map(|text| {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("password"), text).unwrap();
@@ -52,6 +56,7 @@ fn a_relative_path_keeps_its_file() {
 fn a_descriptor_is_read_once() {
     use std::{io::Write as _, os::fd::AsRawFd as _};
 
+    // A pipe gives its contents once, but the password can be loaded from it twice.
     let (reader, mut writer) = std::io::pipe().unwrap();
     writer.write_all(b"piped").unwrap();
     drop(writer);
@@ -60,6 +65,7 @@ fn a_descriptor_is_read_once() {
         assert_eq!(open(reader.as_raw_fd()).current().expose(), "piped");
     }
 
+    // What a descriptor's file contains later is not read.
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(b"first").unwrap();
     let password = open(file.as_raw_fd());

@@ -73,7 +73,8 @@ fn unknown_options_are_named_and_refused_if_they_matter() {
     assert!(harmless.refuse_rest("queue").unwrap_err().to_string().contains("`socket_timeout`"));
 }
 
-/// Every password of three separators between marked parts, unescaped.
+/// Tries every password with three unescaped separators between four copies of a marker. No output
+/// may contain the marker.
 #[test]
 fn no_part_of_a_password_is_shown() {
     const SEPARATORS: [&str; 12] = ["", "@", ":", "/", "?", "#", "%", "&", "=", ",", "]", " "];

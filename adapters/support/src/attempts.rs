@@ -1,3 +1,5 @@
+//! Lets a release cancel an acquire that is still in progress.
+
 use std::{
     collections::HashSet,
     sync::{Mutex, MutexGuard},
@@ -19,6 +21,7 @@ pub struct Attempts(Mutex<HashSet<Nonce>>);
 #[derive(Debug)]
 pub struct Attempt<'a> {
     attempts: &'a Attempts,
+    /// The operation's nonce, if it is an acquire.
     acquires: Option<Nonce>,
 }
 

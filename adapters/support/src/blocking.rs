@@ -1,4 +1,4 @@
-//! Blocks one of the program's threads.
+//! Blocks one of the program's threads until a future completes.
 //!
 //! On macOS, `std::thread::park` and the channels that use it abort in a forked child: the thread's
 //! semaphore is not inherited. So each wait has a new condition variable.
@@ -11,8 +11,8 @@ use std::{
 
 use tokio::task::coop::unconstrained;
 
-/// Polls `future` until it completes. Before each sleep, `longest_sleep` bounds it, or ends the wait
-/// with `None`.
+/// Polls `future` until it completes. Before each sleep, it calls `longest_sleep` for a limit. If
+/// that returns `None`, the wait ends without a result.
 pub fn wait<F: Future>(
     future: F,
     longest_sleep: impl Fn() -> Option<Duration>,

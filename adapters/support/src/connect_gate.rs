@@ -1,3 +1,5 @@
+//! Opens connections one at a time, in a task that outlives the request.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_store::StoreError;
@@ -12,8 +14,9 @@ use crate::{mutex::locked, timeouts};
 #[derive(Debug, Default)]
 pub struct ConnectGate {
     /// Held while a connection is being opened.
-    turn: Arc<Mutex<()>>,
+    opening: Arc<Mutex<()>>,
     runtime: Option<Handle>,
+    /// The task that was started last, which is aborted when the gate is dropped.
     latest: std::sync::Mutex<Option<AbortHandle>>,
 }
 
@@ -21,7 +24,7 @@ impl ConnectGate {
     /// Creates a gate that opens connections on `runtime`. The default is the caller's runtime.
     #[must_use]
     pub fn on(runtime: Handle) -> Self {
-        Self { turn: Arc::default(), runtime: Some(runtime), latest: None.into() }
+        Self { opening: Arc::default(), runtime: Some(runtime), latest: None.into() }
     }
 
     /// Returns the connection that `existing` finds, or waits up to `limit` for a new one.
@@ -47,13 +50,14 @@ impl ConnectGate {
             return Ok(connection);
         }
         let opened = async move {
-            let turn = Arc::clone(&self.turn).lock_owned().await;
+            let guard = Arc::clone(&self.opening).lock_owned().await;
+            // Another request may have opened a connection while this one waited.
             if let Some(connection) = existing() {
                 return Ok(connection);
             }
             let opening = open();
             let task = self.runtime.clone().unwrap_or_else(Handle::current).spawn(async move {
-                let _turn = turn;
+                let _guard = guard;
                 opening.await
             });
             *locked(&self.latest) = Some(task.abort_handle());
@@ -68,7 +72,7 @@ impl ConnectGate {
     /// Returns whether a connection is being opened.
     #[must_use]
     pub fn is_opening(&self) -> bool {
-        self.turn.try_lock().is_err()
+        self.opening.try_lock().is_err()
     }
 }
 

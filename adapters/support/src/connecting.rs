@@ -1,4 +1,5 @@
-//! How long a connect may take, and what happens while it is silent.
+//! The timeout of a connect, and *hedging*: starting further attempts while the first has no
+//! result.
 
 use std::{fmt, future::poll_fn, pin::pin, task::Poll, time::Duration};
 
@@ -12,8 +13,10 @@ pub const TIMEOUT: Duration = Duration::from_secs(15);
 /// Stands for no timeout, and can still be added to an instant.
 const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3_600);
 
-/// Shorter than the default attempt timeout, so that each retry of a request meets a new attempt.
+/// The time between hedged attempts. It is shorter than the default attempt timeout, so that a new
+/// connect has begun by each retry of a request.
 const HEDGE_INTERVAL: Duration = Duration::from_millis(4_500);
+/// The time until the next hedged attempt after one has failed.
 const HEDGE_RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Takes the option `connect_timeout`: seconds, or a number with `s` or `ms`. As in libpq, zero or
@@ -65,9 +68,9 @@ pub fn just_within(limit: Duration) -> Duration {
     limit.saturating_sub((limit / 10).min(Duration::from_millis(250)))
 }
 
-/// Returns how long a self-check waits for the other servers, now that enough have answered a
-/// connect that began at `started`. Those that are up take about as long. The connect timeout must not
-/// shorten this, or a healthy server would go unchecked.
+/// Returns how long a self-check waits for the remaining servers, once enough servers have answered
+/// a connect that began at `started`. Healthy servers take about as long as those did. The connect
+/// timeout must not shorten this, or a healthy server would go unchecked.
 #[must_use]
 pub fn time_for_others(started: Instant, at_least: Duration) -> Duration {
     at_least.max(2 * started.elapsed())
@@ -93,6 +96,7 @@ pub async fn hedged<T, E, F: Future<Output = Result<T, E>>>(
         }
         loop {
             while let Poll::Ready(Some(outcome)) = others.poll_next_unpin(cx) {
+                // The outer result is that of the attempt's timeout.
                 match outcome {
                     Ok(Ok(connection)) => return Poll::Ready(Ok(connection)),
                     Ok(Err(_)) => next.as_mut().reset(Instant::now() + HEDGE_RETRY_PAUSE),

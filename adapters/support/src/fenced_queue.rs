@@ -2,6 +2,9 @@
 //!
 //! Each of them locks the fence's row. If they waited for that in the database, they would fill the
 //! application's pool, which the lease's renewals may need too.
+//!
+//! A *call* is one request for such a transaction. Its *block* is the application's code, which
+//! runs in the transaction once the fence has admitted the token.
 
 use std::{
     sync::{
@@ -34,7 +37,7 @@ struct Activity {
 }
 
 impl FencedQueue {
-    /// Starts the timeout of a call.
+    /// Creates the place of a new call, and starts its timeout.
     #[must_use]
     pub fn join(&self, timeout: Duration) -> Place {
         Place { queue: self.clone(), joined_at: Instant::now(), timeout }
@@ -52,7 +55,7 @@ impl FencedQueue {
     }
 }
 
-/// Clones are equal.
+/// Two values are equal if they are clones of the same queue.
 impl PartialEq for FencedQueue {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
@@ -80,7 +83,8 @@ impl Place {
     /// Returns how much longer the call may wait, in the queue or in the database.
     ///
     /// The timeout applies to the wait behind one transaction, so it starts again whenever a block
-    /// begins or ends. A call that gives up does not restart it: all are behind the same transaction.
+    /// begins or ends. A call that gives up does not restart it, because the other calls still wait
+    /// for the same transaction.
     #[must_use]
     pub fn remaining(&self) -> Duration {
         let changed_at = locked(&self.queue.0.activity).changed_at;

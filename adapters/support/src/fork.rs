@@ -13,8 +13,9 @@ const POLL_INTERVAL: Duration = Duration::from_micros(100);
 
 /// The number of forks that have begun and not ended.
 static FORKS: AtomicUsize = AtomicUsize::new(0);
-/// The number of [`Delay`]s, with the ID of their process in the upper half. A fork that began before
-/// the handlers were registered leaves its child with the parent's number.
+/// The number of [`Delay`]s in the lower 32 bits, and the ID of their process in the upper 32 bits.
+/// The ID is needed because a fork that began before the handlers were registered does not reset
+/// the count in its child.
 static DELAYS: AtomicU64 = AtomicU64::new(0);
 
 /// Runs `work` between forks: it waits for one that has begun, and the next one waits for `work`.
@@ -45,6 +46,7 @@ impl Delay {
     }
 }
 
+/// Returns the count in a `value` of [`DELAYS`], or 0 if the value belongs to another process.
 fn own_delays(value: u64) -> u64 {
     if value >> 32 == u64::from(process::id()) { value & u64::from(u32::MAX) } else { 0 }
 }
@@ -55,6 +57,7 @@ impl Drop for Delay {
     }
 }
 
+/// Registers the handlers that run before and after each fork.
 #[cfg(unix)]
 fn register() {
     use std::sync::atomic::AtomicBool;
@@ -66,7 +69,8 @@ fn register() {
         }
     }
 
-    /// It saturates, because a fork that began before the registration may run only this handler.
+    /// Counts the end of a fork. The count stops at 0, because a fork that began before the
+    /// registration may run only this handler.
     extern "C" fn in_parent() {
         let _ = FORKS.fetch_update(SeqCst, SeqCst, |forks| forks.checked_sub(1));
     }
@@ -92,6 +96,7 @@ mod tests {
 
     #[test]
     fn the_delays_of_a_parent_do_not_count() {
+        // Pretend that one delay was inherited from a process with another ID.
         DELAYS.store((u64::from(process::id() + 1) << 32) | 1, SeqCst);
         assert_eq!(own_delays(DELAYS.load(SeqCst)), 0);
         assert_eq!(without_fork(|| own_delays(DELAYS.load(SeqCst))), 1);

@@ -1,3 +1,5 @@
+//! A small pool of shared connections, which grows when all of them are busy.
+
 use std::{
     fmt,
     sync::{Arc, Mutex},
@@ -55,6 +57,7 @@ impl<C: PoolConnector> Pool<C> {
     ///
     /// The connector's error, or a timeout. The caller's request has not been sent.
     pub async fn get(&self, time_left: Option<Duration>) -> Result<Arc<C::Connection>, StoreError> {
+        // Returns `None` if the pool should open another connection.
         let with_room = || {
             let (connection, count) = self.least_busy()?;
             (count >= MAX_CONNECTIONS || C::pending(&connection) < GROW_THRESHOLD)

@@ -1,3 +1,5 @@
+//! One shared connection that is replaced when it fails.
+
 use std::{
     fmt,
     sync::{Arc, Mutex},
@@ -13,8 +15,8 @@ pub trait Connector: fmt::Display + Send + Sync + 'static {
     /// An open connection, which many requests share.
     type Connection: Send + Sync + 'static;
 
-    /// Opens and prepares a connection. The caller applies a timeout, and calls this again beside a
-    /// call that has had no result for some seconds.
+    /// Opens and prepares a connection. The caller applies a timeout. If a call has no result for
+    /// some seconds, the caller starts another one concurrently.
     ///
     /// # Errors
     ///

@@ -1,4 +1,7 @@
-//! Which of a store's long waiters reserves the next grant, and when that is cancelled (L20).
+//! Decides which of a store's long waiters reserves the next grant, and when it cancels that.
+//!
+//! A waiter's *seniority* is its ID and how long it has waited. Only the oldest local waiter of a
+//! lock reserves. See invariant L20 in `docs/invariants.md`.
 
 use std::{borrow::Borrow, hash::Hash};
 
@@ -47,7 +50,8 @@ pub async fn execute<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, T>(
     let notices = &call.notices.clone().with_seniority(Some(seniority));
     let reply = store.send(Call { notices, ..call }).await;
 
-    // This is true of its `Unwatch`, and of an acquire that the first cancellation may have overtaken.
+    // The waiter left during this request. Either the request is its `Unwatch`, or it is an acquire
+    // that may have made a new reservation after the `Unwatch` had cancelled the old one.
     let has_left = was_reserving && !waiters.is_reserving(key, seniority.id);
     // A late grant has ended the reservation, and must be released without delay.
     if has_left && !matches!(reply, Ok(Reply::Granted { .. })) {

@@ -35,6 +35,7 @@ mod tests {
 
     #[test]
     fn a_secret_at_the_limit_is_removed_whole() {
+        // The secret starts three characters before the limit of 500.
         let text = server_text(&format!("{}secret and more", "x".repeat(497)), ["secret"]);
         assert!(text.ends_with("x***…"), "{text}");
     }

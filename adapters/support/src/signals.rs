@@ -6,7 +6,8 @@
 
 use std::{mem::MaybeUninit, ptr};
 
-/// A fault of the thread itself must reach its handler, such as Rust's for a stack overflow.
+/// The signals that stay unblocked. They report a fault of the thread itself, and must reach their
+/// handlers, such as Rust's for a stack overflow.
 const FAULTS: [libc::c_int; 6] =
     [libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGSEGV, libc::SIGSYS, libc::SIGTRAP];
 

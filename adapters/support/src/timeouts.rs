@@ -44,8 +44,9 @@ pub async fn reply<T, E: From<StoreError>>(
     })
 }
 
-/// The time since a watch was known to have missed nothing. A poll reads the store's whole queue, so a
-/// waiter with a live watch sends one only once per TTL, and at least every 30 s.
+/// Records when a waiter last confirmed that its watch had missed no change. A poll reads the
+/// store's whole queue, so a waiter with a live watch polls only once per TTL, but at least every
+/// 30 s.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct WatchCheck(Instant);

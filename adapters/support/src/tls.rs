@@ -51,11 +51,11 @@ pub fn install_default_provider() {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a store must handle every level")]
 pub enum Verify {
-    /// Nothing. The connection is encrypted, but the server is not authenticated.
+    /// Nothing is checked. The connection is encrypted, but the server is not authenticated.
     Nothing,
-    /// That a trusted CA signed it, or that it is self-signed and in the user's CA file.
+    /// A trusted CA must have signed it, or it must be self-signed and in the user's CA file.
     Chain,
-    /// The same, and that it is for the host in the address.
+    /// Like `Chain`, and it must also be for the host in the address.
     #[default]
     ChainAndName,
 }
@@ -65,6 +65,7 @@ pub enum Verify {
 pub struct Settings {
     verify: Verify,
     ca: Option<Contents>,
+    /// The client's certificate chain and its key.
     identity: Option<[Contents; 2]>,
 }
 

@@ -1,3 +1,5 @@
+//! Routes a store's wake-ups to the waiters in this process.
+
 use std::{borrow::Borrow, fmt, hash::Hash, sync::Mutex};
 
 use foldhash::HashMap;
@@ -26,11 +28,11 @@ pub struct WaiterGuard<'a, Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, T 
 struct Waiter<T> {
     nonce: Nonce,
     notices: Notices,
-    /// It received a wake-up that the others did not.
+    /// Whether this waiter received a wake-up that the others did not.
     woken: bool,
     /// The order of arrival: higher than that of every waiter that was already registered.
     arrival: u64,
-    /// It may have reserved the next grant, so every release wakes it.
+    /// Whether this waiter may have reserved the next grant, so that every release must wake it.
     reserves: bool,
     state: T,
 }
@@ -99,6 +101,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
+        // The first waiter is skipped here, because it is woken below. `hint` sends a wake-up.
         let reserver = locked(&self.0).get(key).and_then(|waiting| {
             let reserver = waiting.iter().skip(1).find(|waiter| waiter.reserves)?;
             Some(reserver.notices.clone())
@@ -107,6 +110,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
             reserver.hint();
         }
 
+        // Wake the first waiter, and move it to the back.
         let woken = locked(&self.0).get_mut(key).and_then(|waiting| {
             waiting.first_mut()?.woken = true;
             waiting.rotate_left(1);

@@ -39,7 +39,7 @@ const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 struct Server {
     /// The first request of each statement, and the number of requests.
     log: Arc<Mutex<Vec<(RequestKind, usize)>>>,
-    /// The next statement gets no reply.
+    /// If set, the next statement gets no reply.
     silent: Arc<AtomicBool>,
 }
 
@@ -131,6 +131,8 @@ async fn send(
     scheduler.execute(Call { lock, request, time_left: Some(TIME_LEFT), notices }).await
 }
 
+/// Asserts that `error` is a temporary refusal for overload, and returns the pause that it asks
+/// for.
 #[track_caller]
 fn assert_overloaded(error: &StoreError) -> Duration {
     assert_eq!(error.kind(), ErrorKind::Overloaded, "{error}");

@@ -1,4 +1,7 @@
 //! Simulates the fenced calls of one lease in virtual time.
+//!
+//! A call waits for its turn in a `FencedQueue`, and then runs a *block*: the application's code in
+//! the fenced transaction.
 
 use std::{cell::RefCell, pin::pin, time::Duration};
 
@@ -13,6 +16,7 @@ const CALLS: u64 = 30;
 /// What a call does once it has its turn.
 #[derive(Clone, Copy)]
 enum Work {
+    /// It runs a block for this long.
     Block(Duration),
     /// Another holder's transaction blocks it until it gives up.
     Blocked,
@@ -20,6 +24,7 @@ enum Work {
 
 #[derive(Default)]
 struct History {
+    /// The indices of the calls, in the order in which they got their turns.
     turns: Vec<u64>,
     is_busy: bool,
     /// When a block last began or ended.
@@ -30,13 +35,14 @@ struct History {
 
 impl History {
     /// Checks that a call gives up exactly one timeout after it last saw progress.
-    fn gave_up(&mut self, joined_at: Instant) {
+    fn record_timeout(&mut self, joined_at: Instant) {
         let since = self.changed_at.map_or(joined_at, |at| at.max(joined_at));
         assert_eq!(since.elapsed(), TIMEOUT);
         self.timeouts += 1;
     }
 }
 
+/// Runs call number `index`. The calls start 700 ms apart.
 async fn call(queue: &FencedQueue, history: &RefCell<History>, index: u64, work: Work) {
     sleep(Duration::from_millis(index * 700)).await;
     let joined_at = Instant::now();
@@ -48,7 +54,7 @@ async fn call(queue: &FencedQueue, history: &RefCell<History>, index: u64, work:
             break turn;
         }
         if place.remaining().is_zero() {
-            return history.borrow_mut().gave_up(joined_at);
+            return history.borrow_mut().record_timeout(joined_at);
         }
     };
     assert!(!history.borrow().is_busy, "two calls have the turn");
@@ -67,12 +73,13 @@ async fn call(queue: &FencedQueue, history: &RefCell<History>, index: u64, work:
         }
         Work::Blocked => {
             sleep(place.remaining()).await;
-            history.borrow_mut().gave_up(joined_at);
+            history.borrow_mut().record_timeout(joined_at);
         }
     }
     history.borrow_mut().is_busy = false;
 }
 
+/// Chooses a call's work pseudo-randomly. One call in 20 is blocked, and one outlasts the timeout.
 fn work(seed: u64, index: u64) -> Work {
     let random = (seed * CALLS + index + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;
     match random % 20 {

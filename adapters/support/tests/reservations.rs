@@ -1,4 +1,5 @@
-//! Which of one store's waiters reserves, is woken, and cancels (L20).
+//! Tests which of one store's waiters reserves the next grant, which are woken, and when a
+//! reservation is cancelled (L20).
 #![expect(clippy::unwrap_used, reason = "helpers of tests may panic")]
 
 use std::{
@@ -21,6 +22,7 @@ const KEY: &str = "job";
 #[derive(Default)]
 struct Store {
     waiters: Waiters<String>,
+    /// What happened to which waiter, such as `wake 1`, `reserve 1` or `cancel 1`.
     log: Arc<Mutex<Vec<String>>>,
 }
 
@@ -34,6 +36,7 @@ impl Store {
         store
     }
 
+    /// Sends a request as the waiter `id`, which has waited for a second.
     async fn ask(&self, id: u8, request: fn(Nonce) -> RequestKind) {
         let seniority = Seniority { id: id.into(), age_ms: 1_000, reserves: true };
         let log = Arc::clone(&self.log);
@@ -68,6 +71,7 @@ impl Reservable for Store {
         } else if let RequestKind::Unwatch { nonce } = call.request {
             self.waiters.remove(KEY, nonce);
         } else if call.notices.seniority().is_some_and(|it| it.reserves) {
+            // Yield, so that a concurrent cancellation can overtake this reservation.
             yield_now().await;
             self.note("reserve", call);
         }
@@ -91,12 +95,16 @@ const fn unwatch(nonce: Nonce) -> RequestKind {
 #[tokio::test]
 async fn only_the_oldest_waiter_reserves_and_every_release_wakes_it() {
     let store = Store::with_waiters().await;
+
+    // All three waiters try to acquire, but only the oldest reserves.
     store.waiters.wake_one(KEY);
     for id in [2, 3, 1] {
         store.ask(id, acquire).await;
     }
     assert_eq!(store.take_log(), ["wake 1", "reserve 1"]);
 
+    // Three releases wake the waiters 2, 3 and 1 in rotation. Each also wakes 1, which has
+    // reserved.
     for _ in 0..3 {
         store.waiters.wake_one(KEY);
     }
@@ -109,6 +117,7 @@ async fn a_reservation_is_cancelled_again_if_the_first_cancellation_overtook_it(
     tokio::join!(biased; store.ask(1, acquire), store.ask(1, unwatch));
     assert_eq!(store.take_log(), ["cancel 1", "reserve 1", "cancel 1"]);
 
+    // Waiter 2 has no reservation to cancel. Once it has left, waiter 3 is the oldest.
     store.ask(2, unwatch).await;
     store.ask(3, acquire).await;
     assert_eq!(store.take_log(), ["reserve 3"]);

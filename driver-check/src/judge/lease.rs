@@ -1,8 +1,12 @@
 //! One grant, and the rules for the steps that are taken with its token.
 //!
-//! A step is late only if the lease has more steps than fit into it, or if the check found the
-//! output empty after the lease had ended and read the step later. So a delay in reading cannot
-//! make a step late.
+//! A *step* is 10 ms of the tested program's work, for which it prints `step NAME TOKEN`. The check
+//! knows only that the line was printed between `not_before`, when it last found the program's
+//! output empty, and `now`, when it read the line.
+//!
+//! A step is *late* if it was taken after the lease had ended. The check concludes that in two
+//! cases: `not_before` is after the lease's end, or the program has printed more steps than it had
+//! time for before that end. So a delay in reading cannot make a step late.
 
 use crate::{
     event::{Millis, ProcessId},
@@ -12,10 +16,11 @@ use crate::{
 /// A step blocks for 10 ms, but a coarse timer can end it early.
 const SHORTEST_STEP: Millis = 7;
 
-/// How long a wrapper may take to relay a line.
-const RELAY: Millis = 100;
+/// How long a wrapper around the program, such as a script, may take to pass a line on.
+const RELAY_DELAY: Millis = 100;
 
-/// A read with this many more steps than there was time for shows a buffer.
+/// If one read returns this many more steps than the program had time for since the previous read,
+/// the program is buffering its output.
 const BUFFERED_STEPS: u64 = 100;
 
 /// The shortest grace period that the check accepts. The default is at least four times as long.
@@ -38,19 +43,21 @@ pub(crate) struct Lease {
     pub(crate) steps_without_grace: u64,
     /// When its first `stop` was read.
     pub(crate) stopped: Option<Millis>,
+    /// Whether the process has exited.
     pub(crate) has_exited: bool,
     pub(super) timing: Timing,
 }
 
+/// What the timing rules remember from one step to the next.
 #[derive(Default)]
 pub(super) struct Timing {
     steps_after_stop: u64,
     /// When the lease would have ended without its first renewal in the grace period.
-    late_renewal: Option<Millis>,
-    /// When the excused late step was read.
-    excused: Option<Millis>,
-    /// The `not_before` of the last read of the program's output.
-    last_read: Millis,
+    end_without_late_renewal: Option<Millis>,
+    /// When the first late step was read. That step is excused.
+    excused_at: Option<Millis>,
+    /// The `not_before` of the last read of the program's output, which identifies that read.
+    last_not_before: Millis,
     steps_in_last_read: u64,
 }
 
@@ -67,7 +74,7 @@ impl Lease {
     /// Records a renewal whose reply is delivered after `now`.
     pub(super) fn renew(&mut self, now: Millis, expires: Millis) {
         if now + SHORTEST_GRACE >= self.expires {
-            self.timing.late_renewal.get_or_insert(self.expires);
+            self.timing.end_without_late_renewal.get_or_insert(self.expires);
         }
         self.expires = self.expires.max(expires);
     }
@@ -75,20 +82,25 @@ impl Lease {
     /// Counts a step that was printed between `not_before` and `now`.
     pub(super) fn count_step(&mut self, not_before: Millis, now: Millis) -> Outcome {
         self.steps += 1;
+
         let timing = &mut self.timing;
-        if timing.late_renewal.is_some_and(|end| not_before > end + RELAY) {
+        if timing.end_without_late_renewal.is_some_and(|end| not_before > end + RELAY_DELAY) {
             self.steps_without_grace += 1;
         }
         if self.stopped.is_some() {
             timing.steps_after_stop += 1;
         }
-        if timing.last_read != not_before {
-            timing.last_read = not_before;
+
+        // The steps of one read all have the same `not_before`.
+        if timing.last_not_before != not_before {
+            timing.last_not_before = not_before;
             timing.steps_in_last_read = 0;
         }
         timing.steps_in_last_read += 1;
 
         let (mistake, text) = if self.granted > self.expires {
+            // The program would have timed out before so late a reply. It must have kept the
+            // connection, and taken the reply for that to a later request.
             (Mistake::KeptConnection, "worked on a grant that had expired before it arrived")
         } else if timing.steps_after_stop > 1 {
             // One step is allowed: a thread can print the stop between another's check and its
@@ -104,13 +116,15 @@ impl Lease {
         mistake.found(format!("{} {text}", self.describe()))
     }
 
-    /// Returns whether the step just counted began after the lease's end. The first late step does
-    /// not show that, because a process can be paused between its check and its output.
-    pub(super) fn is_overrun(&mut self, not_before: Millis, now: Millis) -> bool {
-        let is_late = not_before > self.end() + RELAY;
+    /// Returns whether the step just counted proves that the work went on after the lease's end.
+    ///
+    /// The first late step is only recorded, because a process can be paused between checking its
+    /// lease and printing the step.
+    pub(super) fn detect_overrun(&mut self, not_before: Millis, now: Millis) -> bool {
+        let is_late = not_before > self.end() + RELAY_DELAY;
         if is_late {
-            let excused = *self.timing.excused.get_or_insert(now);
-            if not_before > excused {
+            let excused_at = *self.timing.excused_at.get_or_insert(now);
+            if not_before > excused_at {
                 return true;
             }
         }
@@ -119,6 +133,6 @@ impl Lease {
 
     /// Returns whether there was enough time between the grant and `time` for all steps so far.
     const fn steps_fit_before(&self, time: Millis) -> bool {
-        self.granted + self.steps * SHORTEST_STEP <= time + RELAY
+        self.granted + self.steps * SHORTEST_STEP <= time + RELAY_DELAY
     }
 }

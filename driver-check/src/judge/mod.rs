@@ -1,4 +1,8 @@
 //! The safety rules. They depend only on the events, and hold in every scenario.
+//!
+//! The tested program works in *steps* of 10 ms, and prints `step NAME TOKEN` for each. It prints
+//! `stop NAME TOKEN` when it ends the work early. The judge compares these lines with the grants
+//! and renewals that Redis gave the program.
 
 mod lease;
 mod nonces;
@@ -39,8 +43,9 @@ impl Judge {
         }
     }
 
-    /// Returns how many steps the contract asks for under each lock.
-    pub(crate) const fn work(&self) -> u64 {
+    /// Returns how many steps the contract asks for under each lock. At 10 ms each, they take two
+    /// TTLs.
+    pub(crate) const fn required_steps(&self) -> u64 {
         self.ttl / 5
     }
 
@@ -50,7 +55,7 @@ impl Judge {
         let is_same_lock =
             |other: &&Lease| other.process == lease.process && other.name == lease.name;
         let steps: u64 = self.leases.iter().filter(is_same_lock).map(|other| other.steps).sum();
-        steps + 1 >= self.work()
+        steps + 1 >= self.required_steps()
     }
 
     /// Returns whether work has begun under the lease, and has not been seen to end.
@@ -87,7 +92,7 @@ impl Judge {
     pub(crate) fn missing_stop(&self, lease: &Lease) -> Outcome {
         let who = lease.describe();
         let steps = lease.steps;
-        let work = self.work();
+        let work = self.required_steps();
         Mistake::IgnoredStop.found(format!(
             "missing stop: {who} took {steps} of {work} steps and printed no `stop`"
         ))
@@ -103,20 +108,21 @@ impl Judge {
     /// Judges a step under the lease at `index`.
     fn step(&mut self, index: usize, not_before: Millis, now: Millis) -> Outcome {
         self.leases[index].count_step(not_before, now)?;
-        let is_overrun = self.leases[index].is_overrun(not_before, now);
+        let is_overrun = self.leases[index].detect_overrun(not_before, now);
         let lease = &self.leases[index];
-        if lease.steps > 2 * self.work() {
+        if lease.steps > 2 * self.required_steps() {
             return Mistake::Contract.found(format!(
                 "{} did not end its work after {} steps",
                 lease.describe(),
-                self.work()
+                self.required_steps()
             ));
         }
         if !is_overrun {
             return Ok(());
         }
 
-        // A lock also sends a release by itself, when its deadline has passed.
+        // A lock also sends a release by itself, when its deadline has passed. So a release counts
+        // as early only if more than a quarter of the TTL was left.
         let (mistake, ending) = match lease.released {
             Some(at) if at + self.ttl / 4 < lease.expires => {
                 (Mistake::EarlyRelease, "was released")
@@ -135,6 +141,7 @@ impl Judge {
         ))
     }
 
+    /// Fails the program for a step whose token was not granted to this process for this lock.
     fn step_without_grant(&self, process: ProcessId, name: &str, token: u64) -> Outcome {
         let step = format!("process {process} printed `step {name} {token}`");
         let Some(owner) = self.leases.iter().find(|it| it.token == token) else {

@@ -54,6 +54,7 @@ mod tests {
         let mut random = fastrand::Rng::with_seed(1);
         let mut weak_pairs = |shape: fn(u128) -> u128| {
             let mut nonce = || format!("{:032x}", shape(random.u128(..)));
+            // Count how many of 1,000 pairs are weak. `shape` turns random bits into a nonce.
             (0..1_000).filter(|_| are_weak(&nonce(), &nonce())).count()
         };
         assert_eq!(weak_pairs(|bits| bits), 0);

@@ -1,6 +1,13 @@
 //! The scenarios in which the server, the network or the holder fails.
+//!
+//! A *copy* is one running instance of the tested program. Most scenarios start a holder, inject a
+//! fault, wait for the holder's work to end, and check that the program works again afterwards. The
+//! judge checks the safety rules throughout. `lease` is an index into the judge's leases.
 
-use super::phases::{HOLDER, WAITER, end_of_work, new_work, recovery, start_holder};
+use super::phases::{
+    HOLDER, ONE_STEP_IN_A_ROW, TWO_STEPS_IN_A_ROW, WAITER, end_of_work, new_work, recovery,
+    start_holder,
+};
 use crate::{
     event::Millis,
     failure::{Mistake, Outcome},
@@ -8,18 +15,24 @@ use crate::{
     world::World,
 };
 
+/// The number of copies in a scenario without a waiter.
+const HOLDER_ONLY: usize = 1;
+/// The number of copies in a scenario with a waiter.
+const HOLDER_AND_WAITER: usize = 2;
+
 /// Deletes the holder's key. There is no waiter, because the holder cannot know of the loss before
 /// its next renewal.
 pub(super) fn deleted_key(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 1, 1)?;
+    let lease = start_holder(world, HOLDER_ONLY, ONE_STEP_IN_A_ROW)?;
     world.redis("DEL a")?;
     end_of_work(world, lease)?;
     recovery(world, HOLDER, lease)
 }
 
-/// Drops the holder's requests, so that the server seems silent.
+/// Drops the holder's requests, so that the server seems silent. The program takes `steps` steps in
+/// a row without returning to its event loop.
 pub(super) fn silence(world: &mut World<'_>, steps: u64) -> Outcome {
-    let lease = start_holder(world, 2, steps)?;
+    let lease = start_holder(world, HOLDER_AND_WAITER, steps)?;
     drop_requests(world, HOLDER);
     end_of_work(world, lease)?;
     cut(world, HOLDER);
@@ -28,32 +41,39 @@ pub(super) fn silence(world: &mut World<'_>, steps: u64) -> Outcome {
 
 /// Pauses the holder for longer than its TTL.
 pub(super) fn paused_holder(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 2, world.judge.work())?;
+    let lease = start_holder(world, HOLDER_AND_WAITER, world.judge.required_steps())?;
     let time = world.ttl + world.random.u64(world.ttl / 4..world.ttl / 2);
     pause(world, HOLDER, time)?;
     end_of_work(world, lease)?;
     recovery(world, HOLDER, lease)
 }
 
+/// Stops the server, and restarts it only after the holder's work has ended.
 pub(super) fn stopped_server(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 2, 1)?;
-    world.stop_server(true)?;
-    if !world.reaches(|world| !world.judge.is_working(&world.judge.leases[lease]))? {
+    let lease = start_holder(world, HOLDER_AND_WAITER, ONE_STEP_IN_A_ROW)?;
+    world.set_server_stopped(true)?;
+    let has_ended = world.run_until(|world| !world.judge.is_working(&world.judge.leases[lease]))?;
+    if !has_ended {
         let who = world.judge.leases[lease].describe();
         return Mistake::BlockingConnect
             .found(format!("missing stop: {who} hung while the server was stopped"));
     }
     end_of_work(world, lease)?;
-    world.stop_server(false)?;
+    world.set_server_stopped(false)?;
     recovery(world, WAITER, lease)
 }
 
-/// Withholds a renewal's reply until the grace period. A program may work in the grace period, but
-/// no renewal can save its lease then. On a busy machine the reply can miss the deadline, so this
-/// is repeated unless the program stops early.
+/// Checks that the program has a grace period, by withholding a renewal's reply until just before
+/// the lease ends. A correct program may still work at that time, but it must have given up the
+/// lease, and must not accept the renewal.
+///
+/// On a busy machine the reply can arrive after the deadline, which proves nothing. So the scenario
+/// has several rounds, unless the program prints `stop` well before the end.
 pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
-    let mut index = start_holder(world, 1, 1)?;
-    for _ in 0..4 {
+    const ROUNDS: usize = 4;
+
+    let mut index = start_holder(world, HOLDER_ONLY, ONE_STEP_IN_A_ROW)?;
+    for _ in 0..ROUNDS {
         world.act("delays the replies to", HOLDER).withhold = true;
         let end = world.judge.leases[index].expires;
         world.run_for(end.saturating_sub(world.now() + SHORTEST_GRACE))?;
@@ -79,24 +99,27 @@ pub(super) fn grace_period(world: &mut World<'_>) -> Outcome {
     Ok(())
 }
 
+/// Closes the connections of both copies while the holder works.
 pub(super) fn cut_connections(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 2, 2)?;
+    let lease = start_holder(world, HOLDER_AND_WAITER, TWO_STEPS_IN_A_ROW)?;
     cut(world, HOLDER);
     cut(world, WAITER);
     end_of_work(world, lease)?;
     recovery(world, WAITER, lease)
 }
 
+/// Makes Redis forget its scripts while the holder works.
 pub(super) fn flushed_scripts(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 2, 2)?;
+    let lease = start_holder(world, HOLDER_AND_WAITER, TWO_STEPS_IN_A_ROW)?;
     world.run_for(world.ttl / 2)?;
     world.redis("SCRIPT FLUSH")?;
     end_of_work(world, lease)?;
     recovery(world, WAITER, lease)
 }
 
+/// Makes Redis demand a password that the program does not have, until the holder's work has ended.
 pub(super) fn refused_login(world: &mut World<'_>) -> Outcome {
-    let lease = start_holder(world, 2, 2)?;
+    let lease = start_holder(world, HOLDER_AND_WAITER, TWO_STEPS_IN_A_ROW)?;
     world.redis("CONFIG SET requirepass unknown-to-the-program")?;
     cut(world, HOLDER);
     cut(world, WAITER);
@@ -107,12 +130,16 @@ pub(super) fn refused_login(world: &mut World<'_>) -> Outcome {
 
 /// Injects four random faults, each into a random copy.
 pub(super) fn random(world: &mut World<'_>) -> Outcome {
+    const COPIES: usize = 2;
+    const FAULTS: usize = 4;
+
     let steps = world.random.u64(1..=10);
-    world.start(2, steps, "a b")?;
+    world.start(COPIES, steps, "a b")?;
     let lease = new_work(world)?;
-    for _ in 0..4 {
-        let copy = world.random.usize(..2);
+    for _ in 0..FAULTS {
+        let copy = world.random.usize(..COPIES);
         let time = world.random.u64(..world.ttl * 5 / 4);
+        // Choose one of five faults. The last three go on for `time`.
         match world.random.u8(..5) {
             0 => cut(world, copy),
             1 => world.redis("SCRIPT FLUSH")?,

@@ -1,6 +1,6 @@
 //! The scenarios without faults.
 
-use super::phases::{end_of_work, new_work};
+use super::phases::{ONE_STEP_IN_A_ROW, end_of_work, new_work};
 use crate::{
     failure::{Mistake, Outcome},
     world::World,
@@ -11,9 +11,11 @@ const STARTS: usize = 3;
 
 /// Checks that a single copy acquires the lock, completes its work and releases.
 pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
-    world.start(1, 1, "a")?;
+    world.start(1, ONE_STEP_IN_A_ROW, "a")?;
+
+    // The program must start its work.
     let first = |world: &World<'_>| world.judge.leases.iter().position(|lease| lease.steps > 0);
-    world.reaches(|world| first(world).is_some() || keeps_exiting(world))?;
+    world.run_until(|world| first(world).is_some() || keeps_exiting(world))?;
     let Some(lease) = first(world) else {
         return if !world.judge.leases.is_empty() {
             Mistake::NoWork.found("the program was granted the lock, but printed no step")
@@ -24,12 +26,14 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
         };
     };
 
+    // It must complete the work, which needs renewals.
     end_of_work(world, lease)?;
     if !world.judge.is_complete(&world.judge.leases[lease]) {
         let who = world.judge.leases[lease].describe();
         return Mistake::NoRenewal.found(format!("{who} stopped although there was no fault"));
     }
 
+    // It must then release the lock, unless it stops or exits.
     let is_over = |world: &World<'_>| {
         let lease = &world.judge.leases[lease];
         lease.released.is_some() || lease.stopped.is_some() || lease.has_exited
@@ -39,9 +43,9 @@ pub(super) fn one_holder(world: &mut World<'_>) -> Outcome {
 
 /// Runs one copy until its first request, for at most 10 s.
 pub(super) fn one_request(world: &mut World<'_>) -> Outcome {
-    world.start(1, 1, "a")?;
+    world.start(1, ONE_STEP_IN_A_ROW, "a")?;
     let is_over = |world: &World<'_>| keeps_exiting(world) || world.now() > 10_000;
-    world.reaches(|world| !world.judge.last_requests.is_empty() || is_over(world)).map(drop)
+    world.run_until(|world| !world.judge.last_requests.is_empty() || is_over(world)).map(drop)
 }
 
 /// Runs three copies on two locks. They start together, so that random generators that are seeded
@@ -59,6 +63,7 @@ pub(super) fn contention(world: &mut World<'_>) -> Outcome {
     world.run_for(world.ttl / 10)
 }
 
+/// Returns whether the program has exited [`STARTS`] times without ever connecting.
 fn keeps_exiting(world: &World<'_>) -> bool {
     !world.judge.has_connected
         && world.started >= STARTS

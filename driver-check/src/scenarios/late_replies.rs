@@ -1,7 +1,8 @@
 //! The scenarios that deliver an old reply just after a new request.
 //!
 //! A driver that has closed the connection never gets that reply, and one that counts replies
-//! discards it. Any other takes it for the new request's, and works without a lease.
+//! discards it. Any other driver takes it for the reply to the new request, and works without a
+//! lease.
 
 use super::phases::{HOLDER, end_of_work, new_work, recovery, start_holder};
 use crate::{
@@ -11,9 +12,14 @@ use crate::{
     world::World,
 };
 
+/// How many steps of work the program takes without returning to its event loop.
+const STEPS_IN_A_ROW: u64 = 5;
+
+/// Runs one copy of the program on the locks `names`, and answers its new acquires with the
+/// withheld replies to earlier ones.
 pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
     let ttl = world.ttl;
-    world.start(1, 5, names)?;
+    world.start(1, STEPS_IN_A_ROW, names)?;
     world.act("delays the replies to", HOLDER).withhold = true;
     world.wait_for("a request", |world| !world.judge.last_requests.is_empty())?;
 
@@ -22,6 +28,8 @@ pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
     let duration = |world: &World<'_>| if has_old_reply(world) { 3 * ttl } else { ttl };
     while world.now() < start + duration(world) {
         tick_and_mislead(world, |old, new| {
+            // How much older than the new request the old one must be. A grant of the same lock
+            // misleads only once it has expired.
             let age = if old.name == new.name { ttl } else { ttl / 8 };
             new.verb == Verb::Acquire && new.seen > old.seen + age
         })?;
@@ -34,9 +42,10 @@ pub(super) fn grant(world: &mut World<'_>, names: &str) -> Outcome {
     world.run_for(ttl / 10)
 }
 
+/// Runs one holder, and answers its new renewals with the withheld replies to earlier ones.
 pub(super) fn renewal(world: &mut World<'_>) -> Outcome {
-    let mut lease = start_holder(world, 1, 5)?;
-    // On a busy machine, a lease can be lost before a reply is late enough.
+    let mut lease = start_holder(world, 1, STEPS_IN_A_ROW)?;
+    // On a busy machine, a lease can be lost before a reply is late enough, so try three times.
     for _ in 0..3 {
         delay_renewals(world, lease)?;
         lease = world.judge.leases.iter().rposition(|it| it.steps > 0).unwrap_or(lease);
@@ -64,12 +73,13 @@ fn delay_renewals(world: &mut World<'_>, lease: usize) -> Outcome {
     recovery(world, HOLDER, lease)
 }
 
+/// Returns whether an open connection has a withheld reply to a request from over half a TTL ago.
 fn has_old_reply(world: &World<'_>) -> bool {
     let mut withheld = world.copies[HOLDER].links.iter().filter_map(|link| link.withheld());
     withheld.any(|request| request.seen + world.ttl / 2 < world.now())
 }
 
-/// Runs a tick. If that brings a new request, it delivers the reply to an old one for which
+/// Runs a tick. If that brings a new request, this delivers the reply to an old one for which
 /// `is_misleading(old, new)` holds. Returns whether it did.
 fn tick_and_mislead(
     world: &mut World<'_>,

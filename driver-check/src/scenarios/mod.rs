@@ -36,7 +36,7 @@ pub(crate) const OTHERS: [Scenario; 14] = [
     scenario("deleted key", Mistake::IgnoredStop, faults::deleted_key),
     scenario("silent server", Mistake::IgnoredStop, |world| faults::silence(world, 1)),
     scenario("blocked holder", Mistake::CachedClock, |world| {
-        faults::silence(world, world.judge.work())
+        faults::silence(world, world.judge.required_steps())
     }),
     scenario("paused holder", Mistake::CachedClock, faults::paused_holder),
     scenario("late grant", Mistake::KeptConnection, |world| late_replies::grant(world, "a")),

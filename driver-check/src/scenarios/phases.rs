@@ -1,4 +1,7 @@
-//! The phases that scenarios share. A lease is given by its index in the judge's list.
+//! The phases that scenarios share.
+//!
+//! A *copy* is one running instance of the tested program, and a *step* is 10 ms of its work. A
+//! lease is given by its index in the judge's list.
 
 use crate::{failure::Outcome, world::World};
 
@@ -6,7 +9,12 @@ use crate::{failure::Outcome, world::World};
 pub(super) const HOLDER: usize = 0;
 pub(super) const WAITER: usize = 1;
 
-/// Starts copies on the lock `a`, and returns the first lease some steps into its work.
+/// How many steps a copy takes without returning to its event loop.
+pub(super) const ONE_STEP_IN_A_ROW: u64 = 1;
+pub(super) const TWO_STEPS_IN_A_ROW: u64 = 2;
+
+/// Starts `copies` copies on the lock `a`, and returns the first lease some steps into its work.
+/// Each copy takes `steps` steps in a row without returning to its event loop.
 pub(super) fn start_holder(world: &mut World<'_>, copies: usize, steps: u64) -> Outcome<usize> {
     // The lock is busy until all have asked for it, however slowly they start.
     world.redis("SET a another-client PX 3600000")?;
@@ -39,7 +47,9 @@ pub(super) fn end_of_work(world: &mut World<'_>, lease: usize) -> Outcome {
     let is_working = |world: &World<'_>| world.judge.is_working(&world.judge.leases[lease]);
     while is_working(world) {
         let steps = world.judge.leases[lease].steps;
-        if !world.reaches(|world| !is_working(world) || world.judge.leases[lease].steps > steps)? {
+        if !world
+            .run_until(|world| !is_working(world) || world.judge.leases[lease].steps > steps)?
+        {
             return world.judge.missing_stop(&world.judge.leases[lease]);
         }
     }

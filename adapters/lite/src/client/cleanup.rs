@@ -1,4 +1,4 @@
-//! What remains of a call after its caller has gone.
+//! Releases a call's lock in the background, after its caller has gone.
 
 use alloc::boxed::Box;
 use core::{
@@ -19,8 +19,8 @@ use crate::{
     requests::Requests,
 };
 
-/// How long a cleanup holds up the name's next caller, which would find the lock taken before it
-/// ends.
+/// How long the next caller of the same name waits for a cleanup. It would find the lock taken if
+/// it asked the store before the cleanup has ended.
 const LONGEST_HOLD_UP: Duration = Duration::from_secs(1);
 
 pub(super) type Spawn<H, B> = dyn Fn(Cleanup<H, B>) + Send + Sync;
@@ -38,7 +38,8 @@ impl<H: Host, B: Backend> CallState<H, B> {
     }
 }
 
-/// Spawns a [`Cleanup`] when it is dropped, if the store may still have something of the call.
+/// Spawns a [`Cleanup`] when it is dropped, if the store may still have the call's lease or
+/// reservation.
 pub(super) struct SpawnOnDrop<'a, H: Host, B: Backend> {
     pub(super) spawn: &'a Spawn<H, B>,
     pub(super) state: Option<Box<CallState<H, B>>>,

@@ -139,6 +139,7 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         let admission = state.place.wait(deadline).await?;
         state.driver.store.inherit(admission.waiting_since, admission.last_token);
 
+        // Even a caller that is admitted just before its deadline gets time for one reply.
         let earliest_end = after(self.host.now(), reply_allowance(admission.round_trip));
         let wait = deadline.map_or(Wait::Once, |end| Wait::Until(end.max(earliest_end)));
         state.call().run(name, wait, SHORTEST_ALLOWANCE, work).await

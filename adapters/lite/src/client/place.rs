@@ -1,4 +1,7 @@
 //! A call's place in the queue of its name.
+//!
+//! The callers of one lock wait in a local queue. Only the first is *admitted*, which means that it
+//! may send requests to the store.
 
 use alloc::{collections::BTreeMap, sync::Arc};
 use core::{future::poll_fn, task::Poll, time::Duration};
@@ -12,8 +15,10 @@ use crate::{alarm::Alarm, call::Observer, error::Error, host::Host, mutex::Mutex
 #[derive(Default)]
 pub(super) struct Queues {
     by_name: BTreeMap<Arc<str>, Queue>,
+    /// How many callers have joined any queue. It numbers the places.
     arrivals: u64,
-    /// The last grant, with which the next one of that name reveals a store that has lost its data.
+    /// The name and the token of the last grant. If the next grant of that name does not have a
+    /// higher token, the store has lost its data.
     last_grant: Option<(Arc<str>, Token)>,
 }
 
@@ -55,7 +60,8 @@ impl<H: Host> Place<H> {
             let _old_waker;
             let mut queues = self.queues.lock();
             let Queues { by_name, last_grant, .. } = &mut *queues;
-            // Only a caller that has been admitted can be removed by another.
+            // The queue exists, because another caller can remove this one only after its
+            // admission.
             let Some(queue) = by_name.get_mut(&self.name) else { unreachable!() };
             _old_waker = queue.take_waker(self.number);
 
@@ -97,9 +103,9 @@ impl<H: Host> Place<H> {
     }
 
     /// Records a grant or a renewal.
-    fn holds(&self, config: LeaseConfig) {
+    fn record_lease(&self, config: LeaseConfig) {
         let now = self.host.now();
-        self.update(|queue| queue.holds(now, config));
+        self.update(|queue| queue.record_lease(now, config));
     }
 }
 
@@ -108,9 +114,9 @@ impl<H: Host> Observer for &Place<H> {
         match step {
             Step::Event(Event::Acquired { token, .. }) => {
                 self.queues.lock().last_grant = Some((Arc::clone(&self.name), *token));
-                self.holds(*config);
+                self.record_lease(*config);
             }
-            Step::Replied { reply: Reply::Renewed { .. }, .. } => self.holds(*config),
+            Step::Replied { reply: Reply::Renewed { .. }, .. } => self.record_lease(*config),
             Step::Replied { reply: Reply::Granted { .. }, round_trip } => {
                 self.update(|queue| queue.replied(*round_trip));
             }

@@ -1,4 +1,7 @@
-//! The callers of one name. Only the first asks the store, until its call has ended.
+//! The local queue of the callers of one lock.
+//!
+//! Only the first caller sends requests to the store, until its call has ended. If the lock passes
+//! among these callers for too long, the queue pauses, so that other processes can acquire it.
 
 use alloc::{collections::BTreeMap, string::String};
 use core::{task::Waker, time::Duration};
@@ -16,15 +19,15 @@ pub(super) struct Queue {
     store: StoreState,
     /// How long the last acquire took.
     round_trip: Duration,
-    /// The end of this client's last lease, or the first arrival. It outlasts callers that time
-    /// out.
+    /// When this client began to wait: at the end of its last lease, or else when the first caller
+    /// arrived. It is kept when a caller times out.
     waiting_since: Instant,
     streak: Option<Streak>,
     /// The end of the pause that lets other processes acquire the lock (L13).
     pause_end: Instant,
 }
 
-/// What the last request has shown.
+/// What the last request has shown about the store.
 enum StoreState {
     Unknown,
     Replies,
@@ -33,7 +36,8 @@ enum StoreState {
 
 /// Consecutive grants to this queue, with no other holder seen in between.
 struct Streak {
-    /// The end of its first lease, so that one long lease causes no pause.
+    /// When the streak's first lease ended. Counting from then means that one long lease causes no
+    /// pause.
     since: Option<Instant>,
     /// The settings of the first caller, if it has had its grant.
     holder: Option<LeaseConfig>,
@@ -77,8 +81,8 @@ impl Queue {
         self.callers.get_mut(&caller)?.take()
     }
 
-    /// Returns when the caller may ask the store. Only the second caller removes an overdue first
-    /// one.
+    /// Returns when `caller` may ask the store. If it is second in the queue and the first caller's
+    /// place has expired, this also removes the first caller.
     pub(super) fn admission_time(&mut self, caller: u64, now: Instant) -> Instant {
         if self.callers.keys().nth(1) == Some(&caller) {
             if now < self.first_expires_at {
@@ -118,14 +122,14 @@ impl Queue {
         }
     }
 
-    /// Makes the first caller lose its place after `remaining`. The second one is polled at least
-    /// once a second.
+    /// Makes the first caller lose its place after `remaining`. The second caller needs no wake-up
+    /// for this, because it is polled at least once a second.
     pub(super) fn expire_first_after(&mut self, now: Instant, remaining: Duration) {
         self.first_expires_at = after(now, remaining);
     }
 
     /// Records a grant or a renewal.
-    pub(super) fn holds(&mut self, now: Instant, config: LeaseConfig) {
+    pub(super) fn record_lease(&mut self, now: Instant, config: LeaseConfig) {
         let since = self.streak.as_ref().and_then(|streak| streak.since);
         self.streak = Some(Streak { since, holder: Some(config) });
         self.store = StoreState::Replies;
@@ -138,6 +142,7 @@ impl Queue {
         self.round_trip = round_trip;
     }
 
+    /// Records that another process holds the lock, which ends the streak.
     pub(super) fn found_busy(&mut self, round_trip: Duration) {
         self.streak = None;
         self.replied(round_trip);

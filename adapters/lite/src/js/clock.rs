@@ -1,4 +1,7 @@
-//! The same clock as the npm package's `clock.ts`. Both pass the test vectors in `clock.json`.
+//! A clock for JavaScript that counts a suspend, built from a monotonic clock and the wall clock.
+//!
+//! A *step* is the time between two readings. The npm package's `clock.ts` is the same clock, and
+//! both pass the test vectors in `clock.json`.
 
 use core::time::Duration;
 
@@ -10,10 +13,12 @@ const NOISE: f64 = 20.0;
 /// The time that may have passed without being counted yet.
 pub(super) const MARGIN: Duration = Duration::from_millis(NOISE as u64 + 1);
 
-/// The longest step that is counted, in ms. It ends any lease, and keeps later readings exact.
+/// The longest step that is counted, in ms. It is long enough to end any lease, and short enough
+/// that later readings stay exact in an `f64`.
 const MAX_STEP: f64 = 366.0 * 86_400_000.0;
 
-/// How far a reading may lag, in ms, as between the requests of a Worker. More means a reset.
+/// How far the monotonic clock may go back, in ms, as it does between the requests of a Worker. If
+/// it goes back further, it has been reset.
 const MAX_LAG: f64 = 1_000.0;
 
 /// Adds up the steps of the monotonic clock, and time that only the wall clock has seen, all in ms.
@@ -31,6 +36,7 @@ impl Clock {
         Self { monotonic, wall, lead: 0.0, elapsed: 0.0, latest: Instant::ZERO }
     }
 
+    /// Takes new readings of both clocks, and returns the current time.
     pub(super) fn advance(&mut self, monotonic: f64, wall: f64) -> Instant {
         let mut step = monotonic - self.monotonic;
         if step < -MAX_LAG {

@@ -60,7 +60,8 @@ impl Host for Js {
     type Sleep = Pin<Box<dyn Future<Output = ()>>>;
 
     fn now(&self) -> Instant {
-        // It has only numbers, so the requests of a Worker can share it.
+        // The clock contains only numbers and no JavaScript values, so the requests of a Worker can
+        // share it.
         static CLOCK: SpinMutex<Option<Clock>> = SpinMutex::new(None);
         // Threads that share a memory have different origins.
         let monotonic = TIME_ORIGIN.with(|origin| origin.unwrap_or(0.0)) + performance_now();

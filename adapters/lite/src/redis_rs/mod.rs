@@ -87,7 +87,7 @@ fn client(
     Client::new(Tokio, RedisRs(Arc::new(execute)), Tokio::spawn)
 }
 
-/// A refused login ends the wait. The pool's other errors are retried.
+/// Converts a pool's error. A refused login ends the wait, and other errors are retried.
 fn pool_error(error: &(dyn error::Error + 'static)) -> BackendError {
     let text = server_text(&error.to_string(), []);
     let message = format!("the pool gave no connection to Redis: {text}");
@@ -126,6 +126,7 @@ impl fmt::Debug for RedisRs {
     }
 }
 
+/// What a client's requests share: the options, and the key layout that the self-check found.
 struct Server {
     options: RedisOptions,
     layout: SelfCheck<Layout>,

@@ -11,9 +11,10 @@ use tenure_support::server_text;
 
 use crate::backend::BackendError;
 
-/// A reply of the server. An error is its line.
+/// A reply of the server. An error reply is given as its line of text.
 pub(super) type Received = Result<Value, String>;
 
+/// Sends `command`. The outer error means that the server gave no reply to it.
 pub(super) async fn send(
     connection: &mut impl ConnectionLike,
     command: &Cmd,

@@ -22,13 +22,14 @@ pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, 
             continue;
         }
 
-        // A setting's name and its value, or a cluster's nodes and their `INFO`.
+        // The map has a setting's name and its value, or a cluster's nodes and their `INFO`.
         for (_, value) in pairs(&reply) {
             settings.read_text(query, text(value).as_bytes());
         }
     }
 
-    // It shows the role even if `INFO` is forbidden. Without a version, it changes nothing.
+    // `HELLO` shows the server's role even if `INFO` is forbidden. Without a protocol version, it
+    // changes nothing about the connection.
     let hello = ask(connection, &settings, &["HELLO"]).await?;
     for (name, value) in pairs(&hello) {
         settings.read_hello(text(name).as_bytes(), text(value).as_bytes());
@@ -40,7 +41,7 @@ pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, 
     Ok(settings.layout())
 }
 
-/// Returns `Nil` if the server lacks or forbids the command.
+/// Sends the command `args`, and returns its reply, or `Nil` if the server lacks or forbids it.
 async fn ask(
     connection: &mut impl ConnectionLike,
     settings: &Settings,

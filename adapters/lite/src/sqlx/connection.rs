@@ -20,13 +20,14 @@ use tenure_support::server_text;
 
 use crate::backend::BackendError;
 
-/// sqlx knows only the transactions that it began. In a simple query, these times are equal only if
-/// the query began its own.
+/// Detects an open transaction, since sqlx knows only those that it began itself. In a simple
+/// query, the two times are equal only if the query began a transaction of its own.
 const IS_OUTSIDE_TRANSACTION: &str = "SELECT transaction_timestamp() = statement_timestamp()";
 
+/// The SQLSTATE of a statement in a transaction that has failed.
 const IN_FAILED_TRANSACTION: &str = "25P02";
 
-/// A prepared statement exists already, or does not exist.
+/// The SQLSTATEs for a prepared statement that exists already, or does not exist.
 const WRONG_SESSION: [&str; 2] = ["42P05", "26000"];
 
 const POOLER: &str = "the session has other prepared statements than sqlx expects: behind \
@@ -36,6 +37,7 @@ const OPEN_TRANSACTION: &str = "the pool gave a connection with an open transact
     lease would not be committed, so it was closed: end each transaction before its connection \
     returns to the pool";
 
+/// A connection of the pool. Dropping it closes it, unless it is safe to reuse.
 pub(super) struct Connection {
     /// `None` only during the drop.
     inner: Option<PoolConnection<Postgres>>,
@@ -50,7 +52,8 @@ impl Connection {
         Ok(Self { inner: Some(inner), is_reusable: true })
     }
 
-    pub(super) async fn refuse_open_transaction(&mut self) -> Result<(), BackendError> {
+    /// Fails if the connection is in a transaction. It is then closed when it is dropped.
+    pub(super) async fn ensure_no_transaction(&mut self) -> Result<(), BackendError> {
         if is_in_transaction(self.start_request()).await.map_err(convert)? {
             return Err(BackendError::new(Failure::NotSent, OPEN_TRANSACTION));
         }

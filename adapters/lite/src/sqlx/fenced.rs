@@ -1,4 +1,7 @@
 //! A fenced transaction as one call. The dialect has its statements and retry rules.
+//!
+//! The *block* is the application's code, which runs in the transaction once the fence has admitted
+//! the token.
 
 use alloc::{
     string::{String, ToString as _},

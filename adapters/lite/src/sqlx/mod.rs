@@ -87,7 +87,7 @@ impl Sqlx {
     async fn checked_connection(&self) -> Result<Connection, BackendError> {
         let mut connection = Connection::acquire(&self.pool).await?;
         self.checked.get_or_run(self_check(&mut connection)).await?;
-        connection.refuse_open_transaction().await?;
+        connection.ensure_no_transaction().await?;
         Ok(connection)
     }
 }

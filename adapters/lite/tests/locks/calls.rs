@@ -1,4 +1,6 @@
 //! Calls that succeed, wait or are denied, on Redis and on the lock endpoint.
+//!
+//! Plain numbers for times are milliseconds, and `world.millis()` is the time since the start.
 
 use std::{
     convert::Infallible,
@@ -40,19 +42,27 @@ async fn the_lease_is_renewed_and_released<S: Store>(world: &World, open: Open<S
     assert!(guard.should_stop() && value == 7 && world.holder("a").is_none());
     let state = world.state();
     assert!(state.warnings.is_empty(), "{:?}", state.warnings);
+    // One acquire, a renewal every 10 s and one release, and about one timer a second.
     assert!(state.requests.len() <= 11 && state.sleeps <= 110, "{} sleeps", state.sleeps);
 }
 
 async fn a_caller_tries_or_waits<S: Store>(world: &World, open: Open<S>) {
     let mut first = open(world);
     let mut second = open(world);
+    // The first client holds the lock for 10 s.
     let (held, ()) = join!(first.with("a", |_| sleep(10_000)), async {
         sleep(100).await;
+
+        // A try and a zero timeout return at once.
         assert_eq!(second.try_with("a", async |_| ()).await, Err(Error::Busy));
         assert_eq!(second.with_timeout("a", ms(0), async |_| ()).await, Err(Error::Busy));
         assert!(world.millis() < 200);
+
+        // A limited wait ends after its timeout.
         assert_eq!(second.with_timeout("a", ms(3_000), async |_| ()).await, Err(Error::Busy));
         assert!((3_100..3_300).contains(&world.millis()));
+
+        // An unlimited wait gets the second token soon after the release.
         let token = second.with_timeout("a", Duration::MAX, async |guard| guard.token().get());
         assert_eq!(token.await, Ok(2));
         assert!((10_000..11_500).contains(&world.millis()));
@@ -73,6 +83,8 @@ async fn a_lost_reply_costs_no_work<S: Store>(world: &World, open: Open<S>) {
             assert!(world.state().faults.is_empty());
         }
     }
+
+    // Each of the nine calls used only one token.
     assert_eq!(locks.try_with("a", async |guard| guard.token().get()).await, Ok(10));
 }
 
@@ -82,8 +94,11 @@ async fn an_unconfirmed_release_returns_the_value<S: Store>(world: &World, open:
         world.state().is_cut = true;
         world.millis()
     });
+    // The call returns one attempt timeout after its work has ended, and keeps no connection.
     assert_eq!(end.await, Ok(world.millis() - ATTEMPT));
     assert_eq!(world.state().open, 0);
+
+    // The next call first releases the old lease, and so gets the second token.
     world.state().is_cut = false;
     assert_eq!(locks.try_with("a", async |guard| guard.token().get()).await, Ok(2));
 }
@@ -114,6 +129,8 @@ async fn an_unlimited_wait_outlasts_an_outage<S: Store>(world: &World, open: Ope
 async fn invalid_input_changes_nothing<S: Store>(world: &World, open: Open<S>) {
     let error = open(world).configure(|lease| lease.ttl(ms(100))).err();
     assert!(matches!(error, Some(Error::Invalid(why)) if why.contains("longer TTL")));
+
+    // A name that is too long is refused, and one that needs escaping still works afterwards.
     let mut locks = open(world);
     for name in [&"n".repeat(5_000); 2] {
         let result = locks.with(name, async |_| ()).await;
@@ -123,6 +140,7 @@ async fn invalid_input_changes_nothing<S: Store>(world: &World, open: Open<S>) {
             Ok(true)
         );
     }
+    // Only the two valid calls reached the store, with an acquire and a release each.
     assert_eq!(world.state().requests.len(), 4);
 }
 
@@ -133,6 +151,7 @@ async fn only_a_token_of_the_same_counter_goes_back<S: Store>(world: &World, ope
     }
     assert!(world.state().warnings.is_empty());
 
+    // The store loses its counters. The client notices, even after it has been reconfigured.
     world.state().counters.clear();
     locks = locks.configure(|lease| lease).expect("it is valid");
     assert_eq!(locks.with("b", async |_| ()).await, Ok(()));

@@ -33,8 +33,8 @@ async fn drop_after<T>(mut polls: u32, future: impl Future<Output = T>) -> Optio
     .await
 }
 
-/// The call connects, waits for a rival, renews and releases. The call that cleans up is dropped
-/// too.
+/// Drops a call after each possible number of polls, while it connects, waits for a rival, renews
+/// and releases. The next call, which cleans up after it, is dropped too, after `next_polls` polls.
 async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>) {
     for polls in 1.. {
         for next_polls in 0..15 {
@@ -51,6 +51,7 @@ async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>
                 drop_after(polls, call).await
             });
             if let Some(result) = result {
+                // The call has ended before it could be dropped, so every await has been covered.
                 assert!(result.is_ok() && polls > 15, "{result:?} after {polls} polls");
                 return;
             }
@@ -76,6 +77,7 @@ async fn a_call_can_be_dropped_at_every_await<S: Store>(_: &World, open: Open<S>
 
 async fn a_release_that_fails_delays_only_one_call<S: Store>(world: &World, open: Open<S>) {
     let mut locks = open(world);
+    // The next call waits for the lost release for one attempt timeout, or half its own `limit`.
     for (name, limit, delay) in [("a", TTL, ATTEMPT), ("b", 1_000, 500)] {
         assert!(timeout(ms(500), locks.with(name, |_| pending::<()>())).await.is_err());
         world.state().faults.push((Kind::Release, Fault::LoseRequest));
@@ -89,6 +91,8 @@ async fn a_release_that_fails_delays_only_one_call<S: Store>(world: &World, open
 async fn calls_for_the_same_name_keep_trying_the_release<S: Store>(world: &World, open: Open<S>) {
     let mut locks = open(world);
     assert!(timeout(ms(500), locks.with("a", |_| pending::<()>())).await.is_err());
+
+    // The first two calls each lose a release and are denied.
     world.state().faults = vec![(Kind::Release, Fault::LoseRequest); 3];
     let results = [
         locks.with_timeout("a", ms(100), async |_| ()).await,
@@ -99,6 +103,8 @@ async fn calls_for_the_same_name_keep_trying_the_release<S: Store>(world: &World
         "{results:?}"
     );
     assert_eq!(world.millis(), 600 + ATTEMPT);
+
+    // The third gets the lock long before the old lease would have expired.
     assert_eq!(locks.with("a", async |_| world.millis() < TTL / 2).await, Ok(true));
 }
 

@@ -1,4 +1,6 @@
-//! Work that yields rarely, on a healthy store (L21).
+//! Tests that a late poll loses no renewal that the store has answered (L21).
+//!
+//! The work runs in *steps*, during which it blocks and its call is not polled.
 
 use std::{cell::Cell, future::poll_fn, pin::pin, task::Poll};
 
@@ -10,7 +12,7 @@ use crate::{
     world::{Fault, Kind, TTL, World, ms, sleep},
 };
 
-/// Longer than the attempt timeout.
+/// The longest step in ms, which is longer than the attempt timeout.
 const LONGEST_STEP: u64 = 6_400;
 
 on_both_stores! {
@@ -18,9 +20,10 @@ on_both_stores! {
     a_loss_names_the_late_poll,
 }
 
-/// Steps during which the store and the network go on, but the call is not polled.
+/// Simulates steps. The store and the network go on during a step, but the call is not polled.
 #[derive(Default)]
 pub(crate) struct Steps {
+    /// The length of the step that the work has asked for, or 0.
     current: Cell<u64>,
 }
 
@@ -35,11 +38,13 @@ impl Steps {
         }
     }
 
+    /// Asks [`run`](Self::run) to stop polling the call for `millis`.
     async fn take(&self, millis: u64) {
         self.current.set(millis);
         yield_now().await;
     }
 
+    /// Polls `call` to its end, except during the steps that its work takes.
     pub(crate) async fn run<T>(&self, call: impl Future<Output = T>) -> T {
         let mut call = pin!(call);
         loop {

@@ -1,4 +1,7 @@
 //! How a call ends when its lease is lost.
+//!
+//! Times are in milliseconds. `USABLE` is the time from an acquire to its deadline, and
+//! `world.pause` lets time pass without a poll, as a suspend does.
 
 use std::{
     cell::Cell,
@@ -42,9 +45,13 @@ async fn a_cut_link_stops_the_work_and_then_drops_it<S: Store>(world: &World, op
             pending().await
         });
         let result = result.await;
+
+        // The work is told to stop when the grace period begins, and is dropped at the deadline.
         assert_eq!((stop, world.millis() - start), (usable - GRACE, usable));
         assert!(format!("{result:?}").contains("did not reply in time"));
         assert_lost(result, LossReason::Expired);
+
+        // Let the lease expire before the next round.
         sleep(TTL).await;
         world.state().is_cut = false;
     }
@@ -53,6 +60,7 @@ async fn a_cut_link_stops_the_work_and_then_drops_it<S: Store>(world: &World, op
 async fn work_that_stops_in_the_grace_period_succeeds<S: Store>(world: &World, open: Open<S>) {
     let mut locks = open(world);
     let result = locks.with("a", async |guard| {
+        // Go to the last millisecond before the grace period.
         world.pause(USABLE - GRACE - 1 - world.millis());
         assert!(!guard.should_stop());
         world.pause(1);
@@ -111,6 +119,7 @@ async fn a_lease_that_is_gone_is_a_loss<S: Store>(world: &World, open: Open<S>) 
     });
     assert_lost(at_a_renewal.await, LossReason::Gone);
     task.expect("the work ran").await.expect("the task ends");
+    // The first renewal is sent after a third of the TTL, and takes a round trip of 20 ms.
     assert_eq!(world.millis(), TTL / 3 + 20);
 
     let at_the_release = locks.with("a", async |_| world.state().locks.clear());

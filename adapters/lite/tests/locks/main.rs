@@ -33,6 +33,7 @@ mod world;
 /// Creates a client.
 type Open<S> = fn(&world::World) -> tenure_lite::Locks<world::World, S>;
 
+/// Runs `test`, and fails if it has not ended after a month of virtual time.
 async fn bounded(test: impl Future<Output = ()>) {
     let month = world::ms(30 * 86_400_000);
     tokio::time::timeout(month, test).await.expect("the test ends");

@@ -17,7 +17,7 @@ async fn spawned_tasks_exclude_each_other() {
     for _ in 0..4 {
         let log = log.clone();
         let name = String::from("job");
-        // `spawn` needs `Send`, here of a call with borrowed arguments.
+        // Spawning proves that a call with borrowed arguments is `Send`.
         tasks.spawn(async move {
             let connect = || async { TcpStream::connect(("127.0.0.1", port)).await.map(TokioIo) };
             let mut locks = Locks::redis(Tokio, RedisOptions::new(), connect);
@@ -34,6 +34,8 @@ async fn spawned_tasks_exclude_each_other() {
         });
     }
     tasks.join_all().await;
+
+    // Each of the 20 calls logged its token twice, with no other token in between.
     let log = log.lock().unwrap();
     assert!(log.is_sorted() && log.chunk_by(u64::eq).map(<[_]>::len).eq([2; 20]), "{log:?}");
 }
@@ -49,6 +51,7 @@ async fn the_options_and_a_new_password_apply() {
     let printed = format!("{error} {error:?} {locks:?}");
     assert!(printed.contains("WRONGPASS") && !printed.contains("mistaken"), "{printed}");
 
+    // The new password also survives `configure`.
     locks.set_password("right");
     for _ in 0..2 {
         let keys = async |_| redis::cli(&server, &["-n", "2", "KEYS", "shop:*job"]).unwrap();
@@ -59,6 +62,7 @@ async fn the_options_and_a_new_password_apply() {
 
 #[tokio::test]
 async fn an_error_says_why_the_connect_failed() {
+    // The port is bound but does not listen, so connects are refused.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let address = socket.local_addr().unwrap().to_string();
@@ -86,7 +90,8 @@ async fn a_connection_has_tcp_keepalive() {
     let mut locks = tenure_lite::redis(&address.to_string(), RedisOptions::new()).unwrap();
     let _call = tokio::spawn(async move { locks.with("job", async |_| ()).await });
 
-    // The fields are the peer's address, and the kind of the socket's timer.
+    // In `/proc/net/tcp`, field 2 is the peer's address, and field 5 starts with the kind of the
+    // socket's timer, where 02 means keepalive.
     let peer = format!("0100007F:{:04X}", address.port());
     let has_keepalive = |line: &str| {
         let fields: Vec<_> = line.split_whitespace().collect();

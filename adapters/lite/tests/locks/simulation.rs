@@ -12,6 +12,7 @@ use crate::{
 };
 
 const SEEDS: u64 = 60;
+/// The time in ms at which faults stop.
 pub(crate) const FAULTS_END: u64 = 10 * TTL;
 
 on_both_stores! {
@@ -39,6 +40,7 @@ async fn work_runs_only_under_its_lease_and_every_call_ends_in_time<S: Store>(
     }
 }
 
+/// Injects random outages, pauses and faults of single requests until [`FAULTS_END`].
 pub(crate) async fn inject_faults(world: &World) {
     while world.millis() < FAULTS_END {
         let kind = [Kind::Acquire, Kind::Renew, Kind::Release][world.below(3) as usize];
@@ -61,6 +63,7 @@ pub(crate) async fn inject_faults(world: &World) {
     world.state().faults.clear();
 }
 
+/// Makes calls until the faults end, dropping each after a random time. Returns how they ended.
 async fn client<S: Store>(world: &World, mut locks: Locks<World, S>) -> Vec<&'static str> {
     let mut outcomes = Vec::new();
     while world.millis() < FAULTS_END {
@@ -74,6 +77,8 @@ async fn client<S: Store>(world: &World, mut locks: Locks<World, S>) -> Vec<&'st
         });
         sleep(world.below(2) * world.below(ATTEMPT)).await;
     }
+
+    // After the faults, both locks must be available again.
     sleep(3 * TTL).await;
     for name in ["a", "b"] {
         assert_eq!(locks.with_timeout(name, ms(2 * TTL), |_| sleep(100)).await, Ok(()));
@@ -81,6 +86,7 @@ async fn client<S: Store>(world: &World, mut locks: Locks<World, S>) -> Vec<&'st
     outcomes
 }
 
+/// Makes one call with a random lock, timeout and work, and checks that it ends in time.
 async fn call<S: Store>(world: &World, locks: &mut Locks<World, S>) -> Result<(), Error> {
     let name = ["a", "b"][world.below(2) as usize];
     let limit = world.below([1, 200, TTL][world.below(3) as usize]);
@@ -107,7 +113,8 @@ async fn call<S: Store>(world: &World, locks: &mut Locks<World, S>) -> Result<()
     } else if began.get() {
         assert!(matches!(result, Err(Error::Lost { .. })), "{result:?}");
     } else {
-        // A try can take an earlier call's release, and starts attempts for half a TTL.
+        // A try may first have to release an earlier call's lease, and then starts attempts for
+        // half a TTL.
         let limit = if limit == 0 { ATTEMPT + TTL / 2 + ATTEMPT } else { limit };
         assert!(start.elapsed() <= ms(limit + ATTEMPT), "{:?} for {limit}", start.elapsed());
     }

@@ -1,4 +1,4 @@
-//! The world's store in both protocols.
+//! Serves the simulated store of `world.rs` as a lock endpoint and as a Redis server.
 
 use std::{
     convert::Infallible,
@@ -30,6 +30,7 @@ pub(crate) fn endpoint(world: &World) -> Locks<World, impl Store + use<>> {
     })
 }
 
+/// Answers one request to the lock endpoint. It never returns if the request or reply is lost.
 pub(crate) async fn answer(world: World, body: String) -> Response {
     let request: Value = serde_json::from_str(&body).expect("the body is JSON");
     let [kind, name, nonce] =
@@ -96,7 +97,7 @@ impl Stream for Link {
     }
 }
 
-/// Like a server with a `timeout`, it closes a connection after an idle minute.
+/// Serves one Redis connection. Like a server with a `timeout`, it closes it after an idle minute.
 async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
     let (mut reader, mut writer) = split(stream);
     let mut received = Vec::new();
@@ -124,7 +125,7 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
                 {
                     (Kind::Acquire, name, nonce, ttl)
                 }
-                // It keeps no reservations, so there is none to cancel.
+                // This server keeps no reservations, so there is none to cancel.
                 [_, sha, ..] if sha == Script::WAITER.sha1 => {
                     replies += &bulk("gone");
                     continue;
@@ -144,6 +145,7 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
                 }
             };
             let ttl = ttl.parse().map_err(io::Error::other)?;
+            // On Redis, all locks share one token counter.
             replies += &match world.request(kind, [name, "", nonce], ttl).await {
                 Some(Verdict::Granted(token)) => bulk(&format!("granted {token}")),
                 Some(Verdict::Word("busy")) => bulk("busy 30000 -"),

@@ -1,4 +1,4 @@
-//! A host and a store in tokio's virtual time.
+//! A simulated host and store in tokio's virtual time. Plain numbers for times are milliseconds.
 
 use std::{
     collections::HashMap,
@@ -13,6 +13,7 @@ use tokio::{sync::broadcast, time};
 
 pub(crate) const TTL: u64 = 30_000;
 pub(crate) const GRACE: u64 = 3_000;
+/// The attempt timeout.
 pub(crate) const ATTEMPT: u64 = 5_000;
 /// The TTL without the drift, the store's resolution and the host's margin.
 pub(crate) const USABLE: u64 = TTL - 30 - 1 - 20;
@@ -41,8 +42,11 @@ pub(crate) enum Fault {
     Refuse,
 }
 
+/// The store's reply.
 pub(crate) enum Verdict {
+    /// The lock was granted with this token.
     Granted(u64),
+    /// One of `busy`, `renewed`, `released` and `gone`.
     Word(&'static str),
     Refused,
 }
@@ -62,17 +66,21 @@ pub(crate) struct State {
     paused: u64,
     pub(crate) locks: HashMap<String, Holder>,
     pub(crate) reservations: HashMap<String, Reservation>,
+    /// The last token of each counter.
     pub(crate) counters: HashMap<String, u64>,
-    /// Each applies once, to the next request of its kind.
+    /// The faults to inject. Each applies once, to the next request of its kind.
     pub(crate) faults: Vec<(Kind, Fault)>,
+    /// Whether the link is cut, so that every request is lost.
     pub(crate) is_cut: bool,
     /// Whether a stream takes any command at once.
     pub(crate) has_large_buffers: bool,
+    /// The requests that the store has executed, with the names of their locks.
     pub(crate) requests: Vec<(Kind, String)>,
     pub(crate) warnings: Vec<String>,
     pub(crate) connects: usize,
     /// How many streams or HTTP requests the clients have open.
     pub(crate) open: usize,
+    /// How many timers the clients have started.
     pub(crate) sleeps: usize,
 }
 
@@ -88,7 +96,7 @@ pub(crate) struct Reservation {
     until: u64,
 }
 
-/// Counts in [`State::open`].
+/// An open stream or request, which is counted in [`State::open`] until it is dropped.
 pub(crate) struct Open(pub(crate) World);
 
 impl Drop for Open {
@@ -122,17 +130,19 @@ impl World {
         self.state().paused += millis;
     }
 
+    /// Returns a random number below `bound`.
     pub(crate) fn below(&self, bound: u64) -> u64 {
         self.state().random.u64(..bound)
     }
 
+    /// Returns the token of the lock's current holder.
     pub(crate) fn holder(&self, name: &str) -> Option<u64> {
         let now = self.millis();
         self.state().locks.get(name).filter(|holder| now < holder.until).map(|holder| holder.token)
     }
 
-    /// Carries a request to the store and its reply back, in 10 ms each. `counter` names the source
-    /// of its token.
+    /// Carries a request to the store and its reply back, in 10 ms each. Returns `None` if either
+    /// is lost. `names` has the lock's name, the name of its token counter, and the nonce.
     pub(crate) async fn request(&self, kind: Kind, names: [&str; 3], ttl: u64) -> Option<Verdict> {
         self.request_as(None, kind, names, ttl).await
     }

@@ -1,6 +1,8 @@
 //! The connection strings of Azure Storage and Cosmos DB.
 //!
 //! They name an account and no container, so Tenure adds the keys `Container` and `Table`.
+//!
+//! The methods of `Pairs` take a space-separated list of alternative keys, in lower case.
 
 use super::{
     pairs::Pairs,
@@ -18,6 +20,7 @@ const EMULATOR_KEY: &str =
 const EMULATOR_BLOB_PORT: u16 = 10_000;
 const EMULATOR_TABLE_PORT: u16 = 10_002;
 
+/// Returns whether `pairs` has a key that only Azure's connection strings have.
 pub(super) fn matches(pairs: &Pairs) -> bool {
     pairs.has(
         "accountendpoint accountname accountkey blobendpoint tableendpoint sharedaccesssignature \
@@ -25,6 +28,7 @@ pub(super) fn matches(pairs: &Pairs) -> bool {
     )
 }
 
+/// Converts the connection string to a URL. `expected` is the scheme of the store that asks.
 pub(super) fn normalise(
     mut pairs: Pairs,
     expected: Option<&Scheme>,
@@ -70,6 +74,7 @@ fn storage(pairs: &mut Pairs, expected: Option<&Scheme>) -> Result<Parts, Connec
         (Some(_), Some(_)) => return invalid("name either a Container or a Table, not both"),
         (Some(container), None) => ("blob", EMULATOR_BLOB_PORT, Some(container)),
         (None, Some(table)) => ("table", EMULATOR_TABLE_PORT, Some(table)),
+        // Neither is named, which is an error below.
         (None, None) if expected.is_some_and(|own| own.family == Family::Cosmos) => {
             ("table", EMULATOR_TABLE_PORT, None)
         }
@@ -117,6 +122,7 @@ fn storage(pairs: &mut Pairs, expected: Option<&Scheme>) -> Result<Parts, Connec
     Ok(parts)
 }
 
+/// Starts a URL from an endpoint such as `https://HOST`. `base` is the scheme without a suffix.
 fn of_endpoint(base: &str, endpoint: &str) -> Result<Parts, ConnectError> {
     let known = endpoint.split_once("://").and_then(|(protocol, location)| {
         let scheme = Scheme::parse(&format!("{base}+{protocol}"))?;
@@ -133,6 +139,7 @@ fn of_endpoint(base: &str, endpoint: &str) -> Result<Parts, ConnectError> {
     Ok(parts)
 }
 
+/// Percent-encodes a name, but keeps `$`, as in the container `$root`.
 fn encode_name(name: &str) -> String {
     encode(name).replace("%24", "$")
 }

@@ -24,6 +24,7 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
     }
 }
 
+/// Returns the `file:` URL of `folder`, which is made absolute first.
 pub(super) fn to_url(folder: &Path) -> Result<String, ConnectError> {
     match path::absolute(folder) {
         Ok(folder) if cfg!(windows) => match folder.to_str() {
@@ -35,7 +36,7 @@ pub(super) fn to_url(folder: &Path) -> Result<String, ConnectError> {
     }
 }
 
-/// Returns the path for what follows `file://` in a clean URL.
+/// Returns the path for what follows `file://` in a normalised URL.
 pub(super) fn decode(path: &str) -> PathBuf {
     #[cfg(unix)]
     return <std::ffi::OsString as std::os::unix::ffi::OsStringExt>::from_vec(
@@ -99,6 +100,7 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
         ));
     }
 
+    // Resolve the segments `.` and `..`. On Windows, `..` does not remove the drive.
     let mut segments: Vec<Vec<u8>> = Vec::new();
     let mut ends_with_dots = false;
     for segment in path.trim_start_matches('/').split('/') {
@@ -117,13 +119,15 @@ fn of_url(rest: &str) -> Result<String, ConnectError> {
         segments.push(Vec::new());
     }
 
+    // The path starts with exactly one slash.
     let path = segments.join(&b'/');
     let slashes = path.iter().take_while(|byte| **byte == b'/').count();
     Ok(encode(&[b"/", path.split_at(slashes).1].concat()))
 }
 
-/// Returns the `file:` URL of `path`. It hides `.` and `..` from the URL rules, because after a
-/// symbolic link only the system can resolve them.
+/// Returns the `file:` URL of `path`. A slash next to a `.` or `..` segment is written as `%2F`, so
+/// that the URL rules do not resolve that segment. After a symbolic link, only the system can
+/// resolve it correctly.
 fn encode(path: &[u8]) -> String {
     let path = percent_encode(path, RESERVED_IN_PATH).to_string();
     let mut url = "file://".to_owned();

@@ -5,9 +5,12 @@ use super::{
     scheme::{Family, Scheme},
 };
 
-/// Parses a data source name. Returns `None` if `text` has another form.
+/// Parses a data source name. Returns `None` if `text` has another form. `expected` is the scheme
+/// of the store that asks.
 pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
     const NETWORKS: [&str; 6] = ["tcp(", "tcp4(", "tcp6(", "unix(", "(", "/"];
+
+    // The login ends at the last `@` that is followed by a network, such as `tcp(`, or by `/`.
     let has_network = |rest: &str| NETWORKS.iter().any(|network| rest.starts_with(network));
     let at = text.rmatch_indices('@').map(|(at, _)| at).find(|at| has_network(&text[at + 1..]));
     let (login, rest) = match at {
@@ -29,7 +32,7 @@ pub(super) fn parse(text: &str, expected: Option<&Scheme>) -> Option<Parts> {
     if let Some(login) = login {
         let (user, password) = login.split_once(':').unzip();
         let user = user.unwrap_or(login);
-        // This is a connection string, and the `@` belongs to its password.
+        // Such a user means that `text` is a connection string, with an `@` in its password.
         if user.contains(['=', ',', ';']) {
             return None;
         }

@@ -1,4 +1,7 @@
 //! The connection strings of SQL databases: libpq, ADO.NET, ODBC, PDO and JDBC properties.
+//!
+//! Alternative keys and values are given as space-separated lists. They are *folded*: in lower case
+//! and without separators, so that `datasource` matches `Data Source`.
 
 use super::{
     azure, options,
@@ -9,6 +12,7 @@ use super::{
 };
 use crate::{ConnectError, url::mentions_secret};
 
+/// The keys that name the server.
 const SERVER: &str = "host server servername datasource address addr networkaddress";
 
 /// Converts a connection string to a URL. Returns `None` if it has no key that any store knows.
@@ -23,14 +27,17 @@ pub(super) fn normalise(
             (Pairs::with_semicolons(text, odbc)?, false)
         }
     };
+
     if azure::matches(&pairs) {
         return azure::normalise(pairs, expected).map(Some);
     }
+
     let is_sql =
         |own: &&Scheme| matches!(own.family, Family::Postgres | Family::MySql | Family::SqlServer);
     if !pairs.has(SERVER) && !pairs.has(rules::DATABASE) && !pairs.has("hostaddr service") {
         return Ok(None);
     }
+
     let scheme = match expected {
         Some(own) if is_sql(&own) => *own,
         Some(_) => return Ok(None),
@@ -68,8 +75,8 @@ pub(super) fn of_jdbc_properties(
     to_parts(scheme, pairs).map(Some)
 }
 
-/// Identifies the database, first by what only one of the three clients accepts, and then by
-/// convention.
+/// Identifies the database from the first clue that applies. Keys and values that only one
+/// database's clients accept come first, and mere conventions last.
 fn recognise(pairs: &Pairs) -> Result<Scheme, ConnectError> {
     let value = |keys| pairs.get(keys).map(fold).unwrap_or_default();
     let driver = value("driver provider");

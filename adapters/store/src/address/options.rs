@@ -9,7 +9,8 @@ use super::{
 };
 use crate::{ConnectError, url::mentions_secret};
 
-/// Returns the clean URL. `jdbc` says that the address was written for a JDBC driver.
+/// Translates the options in `parts`, and returns the normalised URL. `jdbc` says that the address
+/// was written for a JDBC driver.
 pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectError> {
     let family = parts.scheme.family;
     let mut tls = TlsRequests::default();
@@ -30,7 +31,7 @@ pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectE
                 let value = listed.map_or(raw, |(_, meaning)| (*meaning).to_owned());
                 parts.options.push((own.to_owned(), Some(value)));
             }
-            // Other spellings have other units.
+            // Only this exact spelling is kept, because other spellings have other units.
             Rule::Skip if name == "connect_timeout" => parts.options.push((name, Some(raw))),
             Rule::Skip => {}
             Rule::SkipIf(words) if lists(words, &word) => tls.note_skipped(&word),
@@ -78,7 +79,8 @@ pub(super) fn translate(mut parts: Parts, jdbc: bool) -> Result<String, ConnectE
     Ok(parts.to_string())
 }
 
-/// Refuses `user=me;password=…`, because servers quote user and database names in their errors.
+/// Refuses a password that has become part of another value, as in `user=me;password=…`. Servers
+/// quote user and database names in their errors, which would reveal it.
 fn refuse_misplaced_password(parts: &Parts) -> Result<(), ConnectError> {
     let is_quoted = |name: &str| lists("user dbname host", name);
     let options = parts.options.iter().filter(|(name, _)| is_quoted(name));
@@ -95,9 +97,11 @@ fn refuse_misplaced_password(parts: &Parts) -> Result<(), ConnectError> {
 /// What the options say about TLS. The strictest wins, so that none is weakened.
 #[derive(Default)]
 struct TlsRequests {
+    /// The name of each TLS option, and the mode that it asks for.
     modes: Vec<(String, TlsMode)>,
-    /// The index of the first of them among the options.
+    /// The index of the first TLS option among all options.
     position: Option<usize>,
+    /// Whether a JDBC option turns the verification of the server off.
     unverified: bool,
 }
 
@@ -116,6 +120,7 @@ impl TlsRequests {
         }
     }
 
+    /// Adds the store's own option for the strictest mode to `parts`.
     fn write(self, parts: &mut Parts, jdbc: bool) -> Result<(), ConnectError> {
         let Some((name, mode)) = self.modes.iter().max_by_key(|(_, mode)| *mode) else {
             return Ok(());

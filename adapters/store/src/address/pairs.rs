@@ -6,7 +6,7 @@ use super::{
 };
 use crate::ConnectError;
 
-/// The keys as written and the unquoted values of a connection string.
+/// The pairs of a connection string, with keys as written and values unquoted.
 pub(super) struct Pairs(pub(super) Vec<(String, String)>);
 
 impl Pairs {
@@ -80,7 +80,8 @@ impl Pairs {
         Ok(Self(pairs))
     }
 
-    /// Returns the last value of any of the space-separated, folded `keys`.
+    /// Returns the last value of any of the space-separated `keys`. They must be folded: in lower
+    /// case and without separators.
     pub(super) fn get(&self, keys: &str) -> Option<&str> {
         self.0.iter().rev().find(|(key, _)| lists(keys, &fold(key))).map(|(_, value)| &**value)
     }

@@ -20,7 +20,7 @@ pub(super) struct Parts {
     pub(super) hosts: String,
     /// Empty, or starts with `/`.
     pub(super) path: String,
-    /// The value is `None` if there is no `=`.
+    /// The names and values of the options. A value is `None` if there is no `=`.
     pub(super) options: Vec<(String, Option<String>)>,
 }
 

@@ -9,22 +9,27 @@ use self::{
 };
 use super::scheme::{Family, lists};
 
+/// What to do with an option.
 #[derive(Clone, Copy)]
 pub(super) enum Rule {
-    /// The store's option of this name.
+    /// Keep it, under this name of the store's.
     Keep(&'static str),
-    /// The same, with its value translated where it is listed.
+    /// Like `Keep`, but also translate its value. Each pair has a list of values and their
+    /// translation.
     Word(&'static str, &'static [(&'static str, &'static str)]),
-    /// Makes no difference to a lock.
+    /// Remove it, because it makes no difference to a lock.
     Skip,
-    /// With these values it describes what Tenure does anyway. Others are refused.
+    /// Remove it if it has one of these values, which describe what Tenure does anyway. Refuse any
+    /// other value.
     SkipIf(&'static str),
-    /// Asks for this much protection with these values. `None` asks for nothing.
+    /// It selects a TLS mode. Each pair has a list of values and their mode, or `None` if they ask
+    /// for nothing.
     Tls(&'static [(&'static str, Option<TlsMode>)]),
-    /// PostgreSQL's search path: one exact name, or else a list in SQL syntax.
+    /// It sets PostgreSQL's search path: to one exact name, or else to a list in SQL syntax.
     Schema {
         exact: bool,
     },
+    // These four move the value to that part of the URL.
     User,
     Password,
     Database,
@@ -47,7 +52,7 @@ pub(super) const MYSQL_SOCKET: &str = "socket unixsocket socketpath mysqlsocket 
 pub(super) const TRUE: &str = "true 1 yes on";
 const FALSE: &str = "false 0 no off";
 
-/// Returns the rule for the folded `name`.
+/// Returns the rule for the option `name`, which must be in lower case without separators.
 pub(super) fn find(family: Family, name: &str) -> Option<Rule> {
     let tables: &[&[(&str, Rule)]] = match family {
         Family::Postgres => &[POSTGRES, SQL, LOGIN],

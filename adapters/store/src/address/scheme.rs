@@ -1,4 +1,7 @@
 //! The aliases and driver suffixes of URL schemes.
+//!
+//! A scheme is a *base* with any number of *suffixes*, as in `redis+sentinel+tls`. Lists in the
+//! tables are separated by spaces.
 
 /// A group of schemes that share their syntax and options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +31,7 @@ pub(super) struct Scheme {
     pub(super) family: Family,
 }
 
-/// Other names for the part before the first `+`.
+/// What the part before the first `+` means, and the aliases that have this meaning.
 const ALIASES: [(&str, &str); 19] = [
     ("postgres", "postgresql postgis pgsql psql pg pgx pgx5 timescale timescaledb postgresext"),
     ("mysql", "mariadb maria mysql2 trilogy mysqlgis mysql-connector"),
@@ -51,8 +54,8 @@ const ALIASES: [(&str, &str); 19] = [
     ("kubernetes", "k8s kube"),
 ];
 
-/// Suffixes that name another client's driver. An unknown suffix is never dropped: it may be a
-/// mistyped `+advisory`, which selects other locks.
+/// For each base, the suffixes that only name another client's driver, and are dropped. An unknown
+/// suffix is never dropped: it may be a mistyped `+advisory`, which selects other locks.
 const DRIVERS: [(&str, &str); 6] = [
     (
         "postgres",
@@ -143,7 +146,8 @@ pub(super) fn is_name(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-_".contains(&byte))
 }
 
-/// Removes prefixes such as `jdbc:`, and returns whether that one was among them.
+/// Removes prefixes such as `jdbc:` and `r2dbc:`. Returns the rest, and whether `jdbc:` was among
+/// them.
 pub(super) fn strip_api_prefix(mut text: &str) -> (&str, bool) {
     let mut jdbc = false;
     while let Some((prefix, rest)) = text.split_once(':')

@@ -17,6 +17,7 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
     if !lists(schemes, &scheme.to_ascii_lowercase()) {
         return Ok(None);
     }
+
     if rest.strip_prefix("//").is_some_and(|it| !it.starts_with('/') && it.contains('@')) {
         return invalid(
             "an SQLite database is a local file, without a login: write sqlite:///PATH",
@@ -33,6 +34,7 @@ pub(super) fn normalise(text: &str) -> Result<Option<String>, ConnectError> {
         let name = option.split_once('=').map_or_else(|| "it".into(), |(name, _)| shown(name));
         return invalid(format!("an SQLite address takes no options: remove {name}"));
     }
+
     let path = path.strip_prefix("//").unwrap_or(path);
     let path = path.strip_prefix("localhost").filter(|it| it.starts_with('/')).unwrap_or(path);
     if path.is_empty() {

@@ -16,7 +16,7 @@ const IGNORED: &str = "abortconnect allowadmin asynctimeout synctimeout connectt
 /// Tenure's own options, which mean the same here as in a URL.
 const OWN: &str = "prefix queue tokens cacert cert key";
 
-/// Returns whether `text` looks like such a string.
+/// Returns whether `text` looks like a StackExchange.Redis configuration string.
 pub(super) fn matches(text: &str) -> bool {
     let mut items = text.split(',').map(str::trim);
     let first = items.next().unwrap_or_default();
@@ -42,6 +42,7 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
     let mut after_password = false;
     for item in text.split(',').map(str::trim).filter(|item| !item.is_empty()) {
         let Some((key, value)) = item.split_once('=') else {
+            // An item without a port just after the password may be the rest of that password.
             if !is_endpoint(item) || (after_password && !item.contains(':')) {
                 return invalid(
                     "a part of the StackExchange.Redis string is neither HOST:PORT nor key=value; if \
@@ -86,6 +87,7 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
         return invalid("the option `sslHost` must equal the host: connect to that name instead");
     }
 
+    // StackExchange.Redis uses port 6380 for TLS by default.
     let port = (tls && service.is_none()).then_some("6380");
     let hosts: Vec<_> = endpoints.iter().map(|endpoint| host_and_port(endpoint, port)).collect();
     parts.hosts = hosts.join(",");

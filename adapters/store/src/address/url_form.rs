@@ -7,8 +7,9 @@ use super::{
 };
 use crate::ConnectError;
 
-/// Converts `name://rest` to its clean form. Returns `None` for an HTTP URL that may belong to
-/// several stores.
+/// Converts `name://rest` to its normalised form. Returns `None` for an HTTP URL that may belong to
+/// several stores. `expected` is the scheme of the store that asks, and `jdbc` says that the
+/// address was written for a JDBC driver.
 pub(super) fn normalise(
     name: &str,
     rest: &str,
@@ -58,6 +59,7 @@ pub(super) fn normalise(
         move_primary_name_to_path(&mut parts);
     }
     if jdbc {
+        // In a JDBC URL, `+` stands for a space.
         for value in parts.options.iter_mut().filter_map(|(_, value)| value.as_mut()) {
             *value = value.replace('+', "%20");
         }
@@ -65,8 +67,8 @@ pub(super) fn normalise(
     options::translate(parts, jdbc).map(Some)
 }
 
-/// Returns whether a `;` and another scheme follow a host. A socket's path and an option may
-/// contain them.
+/// Returns whether `rest` has further URLs after a `;`, as Celery writes them. A socket's path and
+/// the options are not examined, because they may contain such text.
 fn is_celery_list(rest: &str) -> bool {
     let before_query = rest.split_once('?').map_or(rest, |(before_query, _)| before_query);
     let starts_url = |part: &str| {
@@ -75,6 +77,7 @@ fn is_celery_list(rest: &str) -> bool {
     !before_query.starts_with('/') && before_query.split(';').skip(1).any(starts_url)
 }
 
+/// Finds the store of an HTTP URL from an Azure host name, or else from `expected`.
 fn of_http(name: &str, rest: &str, expected: Option<&Scheme>) -> Option<Scheme> {
     let host = rest.split(['/', '?']).next()?.rsplit('@').next()?.to_ascii_lowercase();
     let base = match host.split('.').collect::<Vec<_>>()[..] {
@@ -86,7 +89,8 @@ fn of_http(name: &str, rest: &str, expected: Option<&Scheme>) -> Option<Scheme> 
     Scheme::parse(&format!("{base}+{name}"))
 }
 
-/// Reads `etcd://http://a:2379,http://b:2379`, where the list is as `etcdctl` takes it.
+/// Removes the members' own schemes from `etcd://http://a:2379,http://b:2379`, a list as `etcdctl`
+/// takes it, and sets `scheme` to match them.
 fn without_member_schemes(
     scheme: &mut Scheme,
     rest: &str,
@@ -118,7 +122,8 @@ fn without_member_schemes(
     Ok(format!("{login}{}{query}", hosts.join(",")))
 }
 
-/// Reads Lettuce's `redis-sentinel://HOST/DB#NAME` and `?sentinelMasterId=NAME`.
+/// Converts Lettuce's `redis-sentinel://HOST/DB#NAME` and `?sentinelMasterId=NAME` to the path
+/// `/NAME/DB`.
 fn move_primary_name_to_path(parts: &mut Parts) {
     let location = format!("{}{}", parts.hosts, parts.path);
     let (location, fragment) = location.split_once('#').unwrap_or((&location, ""));

@@ -8,7 +8,7 @@ const QUOTES: [(char, char); 6] =
 /// Returns `text` without surrounding spaces, quotes, an assignment or a comment.
 pub(super) fn strip(text: &str) -> Result<&str, ConnectError> {
     let mut text = trim(text);
-    // An assignment, and quotes within quotes, as YAML around a `.env` value leaves them.
+    // Remove up to four layers. Quotes can be nested, as when YAML wraps a `.env` value.
     for _ in 0..4 {
         text = trim(without_assignment(text));
         let Some((open, close)) = QUOTES.into_iter().find(|(open, _)| text.starts_with(*open))
@@ -53,7 +53,7 @@ fn is_trailer(text: &str) -> bool {
     matches!(text, "" | ";" | ",") || text.starts_with('#')
 }
 
-/// Removes `NAME=` or `export NAME=`, where the name is one that variables for addresses have.
+/// Removes `NAME=` or `export NAME=`, if the name ends as those of address variables do.
 fn without_assignment(text: &str) -> &str {
     const ENDINGS: [&str; 5] = ["_URL", "_URI", "_DSN", "_STORE", "_STRING"];
     let is_variable = |name: &str| {

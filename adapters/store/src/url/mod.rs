@@ -51,7 +51,7 @@ pub struct StoreUrl {
     path: String,
     raw_query: Secret,
     options: UrlOptions,
-    /// The hosts and the path may really be a login with an unescaped `/`.
+    /// Whether the hosts and the path may really be a login with an unescaped `/`.
     ambiguous: bool,
 }
 
@@ -108,6 +108,7 @@ impl StoreUrl {
             return Err(UrlError::AtInOptions);
         }
 
+        // Find the `@` that ends the login.
         let slash = before_query.find('/').unwrap_or(before_query.len());
         let (authority, path) = before_query.split_at(slash);
         let at_in_path = !authority.is_empty() && path.contains('@');

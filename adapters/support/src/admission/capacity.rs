@@ -1,4 +1,7 @@
 //! Estimates how many leases a connection can keep renewed.
+//!
+//! The *load* is the number of renewals per second that the held leases need. A statement is taken
+//! to cost a fixed time for its commit, plus a time for each row that it writes. Both are measured.
 
 use std::{collections::VecDeque, hash::BuildHasher as _, time::Duration};
 
@@ -12,13 +15,14 @@ use super::connection::{Operation, Request};
 /// the estimate.
 const RENEWAL_SHARE: f64 = 0.5;
 
-/// A batch that writes fewer rows is mostly round trip and commit, and says little about a row.
+/// A batch that writes fewer rows than this spends most of its time on the round trip and the
+/// commit, so it says little about the cost of a row.
 const MIN_BATCH: usize = 32;
 
 /// The size of a batch of acquires until the cost of a row is known.
 const PROBE_BATCH: usize = 64;
 
-/// The longest that a batch should take, since renewals wait for it.
+/// The longest that a batch should take, in seconds. Renewals have to wait for it.
 const BATCH_TIME: f64 = 0.1;
 
 /// How many recent measurements of each kind are kept.
@@ -29,6 +33,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The leases that are held, and the measured cost of writing to them.
 #[derive(Default)]
 pub(super) struct Capacity {
+    /// Derives the keys of `held`.
     hasher: RandomState,
     held: HashMap<u64, Held>,
     /// The renewals a second that `held` needs.
@@ -36,7 +41,8 @@ pub(super) struct Capacity {
     swept: Option<Instant>,
     /// The durations of recent statements that wrote one row, in seconds.
     commits: VecDeque<f64>,
-    /// The last statement wrote nothing, so timing another single one would probably be in vain.
+    /// Whether the last statement wrote nothing. The next one then probably writes nothing either,
+    /// so it is not sent alone just to time a commit.
     read_only: bool,
     batches: VecDeque<Sample>,
     /// The seconds that one more row adds to a batch.
@@ -136,10 +142,12 @@ impl Capacity {
         self.estimate();
     }
 
-    /// Averages the recent batches without the slowest quarter, so that one stall refuses nothing.
+    /// Updates `row_cost` from the recent batches. The slowest quarter is left out, so that a
+    /// single stall does not cause acquires to be refused.
     fn estimate(&mut self) {
         let commit = self.commit_cost();
-        // The commit may have been timed during a stall, so it never explains a whole batch.
+        // The commit may have been timed during a stall, so at least a tenth of a batch's time is
+        // always attributed to its rows.
         let without_commit = |sample: &Sample| Sample {
             seconds: (sample.seconds - commit).max(sample.seconds / 10.0),
             ..*sample

@@ -1,3 +1,5 @@
+//! What the scheduler needs from a connection, and the requests that it passes to one.
+
 use std::time::Duration;
 
 use tenure_core::{Reply, RequestKind, Seniority};

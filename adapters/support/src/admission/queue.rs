@@ -1,4 +1,7 @@
 //! The requests that wait for the connection, and the order in which they are sent.
+//!
+//! A *lane* is a FIFO queue for one kind of request. Each kind has two lanes: one whose requests
+//! are batched, and one for requests that must be sent *alone*, in a statement of their own.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -27,6 +30,7 @@ const LANES: [Lane; 6] = [
     Lane { operation: Operation::Acquire, alone: false },
     Lane { operation: Operation::Acquire, alone: true },
 ];
+/// The index in [`LANES`] of the batched renewals.
 const RENEWALS: usize = 0;
 
 #[derive(Clone, Copy)]
@@ -97,7 +101,8 @@ impl Queue {
         now: Instant,
         refused: &mut Vec<(Pending, Refusal)>,
     ) -> Option<Batch> {
-        // This also covers lanes that are not served, or they would keep their dead requests.
+        // Remove stale requests from the front of every lane, also of those that are not served
+        // now.
         for lane in &mut self.lanes {
             while lane.front().is_some_and(|pending| is_stale(pending, now)) {
                 refused.extend(lane.pop_front().map(|pending| (pending, Refusal::WaitedTooLong)));
@@ -116,7 +121,8 @@ impl Queue {
             if lane.operation == Operation::Release {
                 self.cancel_acquires(&members, refused);
             }
-            // Requests that are sent alone may each wait for a row, one after another.
+            // Requests that are sent alone may each wait for a locked row, one after another. So
+            // they share the row timeout, and half of the time until the earliest deadline.
             let (sent, waiting) = if lane.alone { (members.len(), waiting) } else { (1, 1) };
             let row_timeout = ROW_TIMEOUT
                 .div_f64(sent as f64)

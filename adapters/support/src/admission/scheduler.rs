@@ -60,13 +60,14 @@ struct State {
     overdue: Option<Instant>,
 }
 
-/// What a request's caller passes along with it.
+/// The time limit and the admission state that a caller passes along with its request.
 #[derive(Clone, Copy)]
 struct Caller<'a> {
     time_left: Duration,
     admission: &'a Admission,
 }
 
+/// How a request is handled: sent by its caller, queued for a batch, or refused.
 enum Route {
     Direct,
     Queued(oneshot::Receiver<Outcome>),

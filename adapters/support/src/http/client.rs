@@ -1,3 +1,5 @@
+//! A pool of HTTP connections, which keeps one available for the requests that leases depend on.
+
 use std::{
     error::Error,
     fmt, iter,
@@ -29,8 +31,8 @@ const MAX_BACKGROUND_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most requests in flight, each on its own connection. Further requests wait.
 const MAX_CONNECTIONS: usize = 4;
 
-/// How long an idle connection is kept. Some servers close it after 5 s, and a request that meets
-/// the close has an unknown outcome.
+/// How long an idle connection is kept. Some servers close it after 5 s, and a request that is sent
+/// just as they do has an unknown outcome.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A pool of HTTP/1.1 connections to one server. It displays as the server's host and port.
@@ -39,6 +41,7 @@ pub struct HttpClient {
     tls: Option<Arc<ClientConfig>>,
     /// The name to verify, if it is not the host's.
     server_name: Option<String>,
+    /// How errors tell the user to name a CA.
     ca_option: &'static str,
     reuses_after_failed_write: bool,
     /// The idle connections, each with the time of its last use, the most recent last.
@@ -46,7 +49,9 @@ pub struct HttpClient {
     openings: Openings,
     connect_timeout: Option<Duration>,
     has_responded: AtomicBool,
+    /// Limits the requests in flight.
     permits: Semaphore,
+    /// Limits the sequences of [background](Self::background) requests.
     background_permits: Semaphore,
 }
 
@@ -125,7 +130,7 @@ impl HttpClient {
         let requests = Box::pin(requests);
         let limit = match self.connect_timeout {
             Some(limit) if !self.has_responded.load(Relaxed) => limit,
-            // They may have to connect, but must end even if a connect need not.
+            // The requests may have to connect first, but must end even if connects have no limit.
             Some(limit) => limit.clamp(BACKGROUND_TIMEOUT, MAX_BACKGROUND_TIMEOUT),
             None => BACKGROUND_TIMEOUT,
         };

@@ -1,3 +1,5 @@
+//! Keeps a credential, such as an access token, fresh for the requests that use it.
+
 use std::{
     fmt,
     sync::{
@@ -55,6 +57,7 @@ struct Shared<T> {
     state: Mutex<State<T>>,
     /// Held by the task that loads.
     loading: Arc<tokio::sync::Mutex<()>>,
+    /// Whether the server has accepted a request.
     has_worked: AtomicBool,
 }
 
@@ -68,8 +71,8 @@ struct State<T> {
 }
 
 impl<T: PartialEq + Send + Sync + 'static> Credentials<T> {
-    /// Starts with `first`, and calls `load` for its successors. `load` must keep to the source of
-    /// `first`, since another may have other rights.
+    /// Starts with the credential `first`, and calls `load` for later ones. `load` must use the
+    /// same source as `first`, since another source may have other rights.
     pub fn new<F>(first: (T, Validity), load: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<(T, Validity), StoreError>> + Send + 'static,
@@ -106,6 +109,7 @@ impl<T: PartialEq + Send + Sync + 'static> Credentials<T> {
                 self.0.has_worked.store(true, Ordering::Relaxed)
             }
             Ok(response) if self.has_worked() && is_rejection(response) => {
+                // Load a new credential, unless another request has already done so.
                 if Arc::ptr_eq(&used, &self.latest()) {
                     self.start_loading();
                     let _ = timeout(RESEND_TIMEOUT, self.0.loading.lock()).await;
@@ -142,8 +146,10 @@ impl<T: PartialEq + Send + Sync + 'static> Credentials<T> {
             self.start_loading();
         }
         if has_passed(locked(&self.0.state).expires_at) {
+            // Wait for the load in progress.
             drop(self.0.loading.lock().await);
-            // Without an error, the source's clock may differ from this one, so the server decides.
+            // If the load succeeded, the credential is sent even if it seems expired. Its source's
+            // clock may differ from this one, so the server decides.
             if let Some(error) = &locked(&self.0.state).error {
                 let text = format!("the credentials have expired: {error}");
                 return Err(StoreError::refused_for_now(text).with_kind(ErrorKind::Authentication));

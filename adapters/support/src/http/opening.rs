@@ -27,12 +27,13 @@ use crate::{connecting::hedged, mutex::locked, tcp};
 type Sender = SendRequest<Full<Bytes>>;
 type AnyError = Box<dyn Error + Send + Sync>;
 
-/// A task that returns a connection and the time at which it was opened. Dropping it ends it.
+/// A task that returns a connection and the time at which it was opened. The set holds at most one
+/// task, and aborts it when it is dropped.
 type Task = JoinSet<Result<(Connection, Instant), AnyError>>;
 
 pub(super) struct Connection {
     pub(super) sender: Sender,
-    /// The configuration that it was opened with, which includes any client certificate.
+    /// The TLS configuration of this connection, which includes any client certificate.
     pub(super) tls: Option<Arc<ClientConfig>>,
 }
 

@@ -10,12 +10,13 @@ use crate::mutex::locked;
 /// `Retry-After`.
 ///
 /// A 503 may come from a gateway that has passed the request on, so the outcome of a write is
-/// unknown. Such a failure cannot carry a delay. The next request is refused with it instead.
+/// unknown. An unknown outcome cannot carry a `Retry-After` delay, so the delay is stored here, and
+/// the next request is refused with it.
 #[derive(Debug, Default)]
 pub struct Statuses(Mutex<Option<Instant>>);
 
 impl Statuses {
-    /// Call this before each request.
+    /// Checks whether a request may be sent now. Call this before each request.
     ///
     /// # Errors
     ///
@@ -36,6 +37,7 @@ impl Statuses {
         let failure = match response.status {
             429 => Failure::Refused { permanent: false, retry_after },
             408 | 500.. if is_read => Failure::Refused { permanent: false, retry_after },
+            // The request may have been executed.
             ..300 | 408 | 500.. => {
                 *locked(&self.0) = retry_after.and_then(|delay| now().checked_add(delay));
                 Failure::Unknown

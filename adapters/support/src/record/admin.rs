@@ -1,3 +1,5 @@
+//! The operators' commands for a [`RecordStore`]: status, list, break, and holder descriptions.
+
 use tenure_core::{Leader, Nonce, Token};
 use tenure_dialects::record::leader::Value;
 use tenure_store::{
@@ -41,8 +43,10 @@ impl<B: Backend> Admin for RecordStore<B> {
         token: Token,
         info: &'a HolderInfo,
     ) -> AdminFuture<'a, ()> {
-        // A record of its own, because writing the lock's would conflict with a renewal.
+        // The description has a record of its own, because a write to the lock's record would
+        // conflict with a renewal.
         Box::pin(self.backend().background(async move {
+            // A higher edition replaces a lower one, so a detached holder's description wins.
             let edition = if info.detached { 2 } else { 1 };
             let leader = Leader { nonce, token, edition };
             let description = info.encode();

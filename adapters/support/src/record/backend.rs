@@ -1,3 +1,5 @@
+//! The interface between the generic record store and a service that can compare and swap.
+
 use std::{fmt, time::Duration};
 
 use tenure_core::{Leader, Waiting};
@@ -8,7 +10,8 @@ use crate::timeouts;
 
 /// A service that keeps records. It displays as its address, without secrets.
 ///
-/// Each method sends its request at most once: a retry would take its own success for a conflict.
+/// Each method sends its request at most once: a repeated write would fail its condition because
+/// the first had succeeded, and report a conflict.
 /// Errors must say whether the request may have been executed. Records must never expire or be
 /// deleted, because they hold the tokens.
 pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
@@ -71,8 +74,8 @@ pub trait Backend: fmt::Debug + fmt::Display + Send + Sync + 'static {
         false
     }
 
-    /// Returns how old a record can be while [`Stored::with_age`] still gets zero, or
-    /// [`Duration::MAX`] if the age is never known.
+    /// Returns the greatest real age of a record for which the backend still reports an age of zero
+    /// to [`Stored::with_age`]. It is [`Duration::MAX`] if the age is never known.
     fn age_lag(&self) -> Duration {
         Duration::ZERO
     }

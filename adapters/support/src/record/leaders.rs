@@ -1,3 +1,5 @@
+//! Elections on a [`RecordStore`]. The leader's value is a separate record from the lock.
+
 use tenure_core::Leader;
 use tenure_dialects::record::{Record, leader::Value};
 use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
@@ -46,9 +48,12 @@ impl<B: Backend> Leaders for RecordStore<B> {
 
     fn look<'a>(&'a self, lock: &'a LockName) -> LeaderFuture<'a> {
         Box::pin(self.backend().background(async move {
-            // The value comes first: if its token still holds the lock afterwards, it was current.
+            // Read the value before the lock. If the value's token still holds the lock afterwards,
+            // the value was current.
             let stored = self.backend().read(Key::Leader(lock.as_bytes())).await?;
             let Some(lease) = self.lease(lock).await? else { return Ok(None) };
+            // A foreign holder is not a Tenure client and publishes no value, so its identity is
+            // used.
             let published = if lease.is_foreign {
                 let leader = Leader { nonce: lease.nonce, token: lease.token, edition: 1 };
                 lease.holder.map(|identity| (leader, identity.into_bytes()))

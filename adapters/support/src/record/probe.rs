@@ -1,3 +1,5 @@
+//! Runs the self-check for conditional writes on a backend.
+
 use tenure_dialects::record::{
     Operation, Step,
     probe::{self, Flaw},
@@ -37,6 +39,7 @@ pub async fn probe(backend: &impl Backend) -> Result<Option<Finding>, ConnectErr
                 }
                 Err(error) => return Err(ConnectError::Unreachable(error)),
             },
+            // The outer result says whether the probe could run, and the inner one what it found.
             Step::Done(Ok(Ok(()))) => return Ok(None),
             Step::Done(Ok(Err(flaw @ Flaw::RejectsVersion))) => {
                 if !backend.switch_version_form() {

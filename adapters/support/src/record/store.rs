@@ -1,3 +1,5 @@
+//! The generic store, which runs the record protocol's operations on a [`Backend`].
+
 use std::{
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     time::Duration,
@@ -19,7 +21,7 @@ use super::{
 };
 use crate::attempts::Attempts;
 
-/// The number of queues for fence checks. Those of one resource always share a queue.
+/// The number of queues for fence checks. The checks of one resource always share a queue.
 const FENCE_QUEUES: usize = 16;
 const FENCE_QUEUE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -40,7 +42,7 @@ pub(super) struct Lease {
     pub(super) nonce: Nonce,
     /// An upper bound on the time until it expires.
     pub(super) remaining: Duration,
-    /// As [`Grant::lingers`](tenure_store::Grant::lingers).
+    /// The value for [`Grant::lingers`](tenure_store::Grant::lingers).
     pub(super) lingers: Duration,
     pub(super) holder: Option<String>,
     pub(super) is_foreign: bool,

@@ -19,11 +19,16 @@ use tenure_store::{
 use super::*;
 use crate::mutex::locked;
 
+/// A way in which the backend misbehaves.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Flaw {
+    /// It creates a record even if one exists.
     Overwrites,
+    /// It replaces a record whatever its version.
     IgnoresVersion,
+    /// It does not store the count of writes, so equal contents get equal versions.
     DropsCounter,
+    /// It refuses every write.
     ReadOnly,
 }
 
@@ -87,6 +92,7 @@ fn lock() -> LockName {
 
 const TTL: Duration = Duration::from_secs(3_600);
 
+/// Tries to acquire the lock as the client with this number. Returns `None` if it is busy.
 async fn acquire(store: &RecordStore<Map>, client: u8) -> Result<Option<Leader>, StoreError> {
     let nonce = Nonce::from_bytes([client; 16]);
     let request = RequestKind::Acquire { nonce, term: TTL, block: false };
@@ -99,12 +105,16 @@ async fn acquire(store: &RecordStore<Map>, client: u8) -> Result<Option<Leader>,
 async fn a_backend_alone_gives_locks_elections_and_fences() {
     let store = store();
     let lock = lock();
+
+    // The first client leads, and cannot replace its value with an earlier edition.
     let first = acquire(&store, 1).await.unwrap().unwrap();
     assert_eq!(acquire(&store, 2).await.unwrap(), None);
     store.proclaim(&lock, Leader { edition: 2, ..first }, b"new").await.unwrap();
     store.proclaim(&lock, first, b"old").await.unwrap_err();
     assert_eq!(store.look(&lock).await.unwrap().unwrap().value, b"new");
 
+    // Its lease expires, and the second client reclaims the lock. The first is no longer the
+    // leader.
     *locked(&store.backend().age) = 2 * TTL;
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     let second = acquire(&store, 2).await.unwrap().unwrap();
@@ -113,6 +123,7 @@ async fn a_backend_alone_gives_locks_elections_and_fences() {
     assert_eq!(store.look(&lock).await.unwrap(), None);
     store.proclaim(&lock, Leader { edition: 3, ..first }, b"late").await.unwrap_err();
 
+    // The fence rejects the first client once the second has installed its token.
     store.install(lock.as_bytes(), second.token).await.unwrap();
     let stale = store.install(lock.as_bytes(), first.token).await;
     assert!(matches!(stale, Err(FenceError::Stale(_))), "{stale:?}");
@@ -141,6 +152,8 @@ async fn a_renewal_counts_only_if_it_changes_the_version() {
     for _ in 0..3 {
         assert_eq!(renew(&store, holder.nonce).await.unwrap(), Reply::Renewed { term: TTL });
     }
+
+    // Without the count, the second renewal writes the same content as the first.
     *locked(&store.backend().flaw) = Some(Flaw::DropsCounter);
     renew(&store, holder.nonce).await.unwrap();
     assert_eq!(renew(&store, holder.nonce).await.unwrap_err().kind(), ErrorKind::UnsafeSettings);

@@ -37,10 +37,12 @@ pub async fn record_holder(
     let key = Key::of(lock.as_bytes());
     rows(backend, statements.record_holder(key, token, info.encode().as_bytes())).await?;
 
-    // A record follows its grant. So if the records are read first, one without a grant is obsolete.
+    // A record is written only after its grant. So if the records are read before the grants, a
+    // record without a grant is obsolete.
     let records = rows(backend, statements.holders(key, key)).await?;
     let recorded = records.iter().filter_map(|row| token_of(row.get(1)?));
     let mut has_ended: BTreeMap<Token, bool> = recorded.map(|token| (token, true)).collect();
+    // The only record is the one that was just written.
     if has_ended.len() < 2 {
         return Ok(());
     }

@@ -1,3 +1,5 @@
+//! Sends a dialect's statements over any SQL connection, and passes the responses back to it.
+
 use std::{borrow::Cow, fmt};
 
 use tenure_dialects::sql::{Answer, Cell, Conversation, ErrorCode, Step, Value};

@@ -1,3 +1,5 @@
+//! The generic store for leases that are rows of an SQL table.
+
 use std::{fmt, future::ready, sync::Arc, time::Duration};
 
 use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
@@ -34,7 +36,8 @@ pub trait LeaseBackend: Tables {
         ready(Err(StoreError::unsupported("this store has no shared mode")))
     }
 
-    /// Returns the one-request permits, if there are any. They are used only with a shared mode.
+    /// Returns the backend's way to acquire a semaphore's permit in one request, if it has one.
+    /// That is used only if the store has a shared mode.
     #[doc(hidden)]
     fn permits(&self) -> Option<&dyn Permits> {
         None

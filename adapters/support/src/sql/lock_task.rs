@@ -1,3 +1,5 @@
+//! The task that takes, checks and releases the session locks of one SQL connection.
+
 use std::{
     collections::{HashMap, VecDeque},
     future::ready,
@@ -48,7 +50,8 @@ pub trait LockSession: Send + 'static {
         nonce: Nonce,
     ) -> impl Future<Output = Result<Reply, StoreError>> + Send;
 
-    /// Sets after how long a silence the server ends the session, if it has such a setting.
+    /// Sets how long the client may be silent before the server ends the session, if the server has
+    /// such a setting.
     #[doc(hidden)]
     fn set_silence_limit(
         &mut self,
@@ -138,6 +141,7 @@ async fn serve<S: LockSession>(
             continue;
         };
         // The session's lock timeout is much shorter, so only a stalled server takes this long.
+        // `certain` means that the task still knows which locks the session holds.
         let certain = timeout(timeouts::DEFAULT, locks.serve(request)).await == Ok(true);
         if !certain || !locks.session.session().is_healthy() {
             return;

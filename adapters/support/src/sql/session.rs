@@ -1,3 +1,5 @@
+//! Runs one SQL connection in a task of its own, which pings it while it is idle.
+
 use std::{
     borrow::Cow,
     fmt,
@@ -31,23 +33,27 @@ const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A client library's connection, which executes one statement at a time.
 pub trait Client: Channel + 'static {
-    /// The errors of a server that is not the primary. Its name may lead to the primary by now.
+    /// The error numbers of a server that is not the primary. A new connection to the same host
+    /// name may reach the primary.
     const NOT_PRIMARY: &[u32];
 
-    /// The refusals that make the connection unusable. An unknown outcome always does.
+    /// The error numbers of refusals that make the connection unusable. An unknown outcome always
+    /// makes it unusable.
     const FATAL: &[u32] = &[];
 
     /// Returns whether the server answers.
     fn ping(&mut self) -> impl Future<Output = bool> + Send;
 
-    /// Returns after how long a silence the server ends the session, if the client cannot raise that.
+    /// Returns how long the client may be silent before the server ends the session, if the client
+    /// cannot raise that limit.
     #[doc(hidden)]
     fn fixed_silence_limit(&self) -> Option<Duration> {
         None
     }
 
     /// Shuts the connection down, even in the middle of a statement. Closing alone tells the server
-    /// nothing while a forked child has a copy. Only a [session for locks](Session::start_for_locks)
+    /// nothing while a forked child has a copy of the socket. Only a [session for
+    /// locks](Session::start_for_locks)
     /// calls this.
     fn shut_down(&mut self) -> impl Future<Output = ()> + Send {
         ready(())
@@ -68,7 +74,7 @@ pub struct Session {
 
 enum Task {
     Abortable(AbortHandle),
-    /// It shuts the connection down when the sender is dropped.
+    /// The task shuts the connection down when this sender is dropped.
     HoldingLocks {
         _alive: AssertUnwindSafe<oneshot::Sender<()>>,
     },
@@ -119,6 +125,7 @@ impl Session {
                     _ = dropped => {}
                     () = serving => {}
                 }
+                // A forked child must not shut down its parent's connection.
                 if process::id() == opener {
                     if let Some(linger) = state.linger.get() {
                         sleep(*linger).await;

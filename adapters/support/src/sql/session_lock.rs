@@ -1,3 +1,5 @@
+//! The generic store for locks that a database holds for as long as a session lasts.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Nonce, Reply, RequestKind, Token, Waiting};
@@ -75,6 +77,9 @@ impl<B: SessionLockBackend> SessionLockStore<B> {
         if let RequestKind::Acquire { .. } = call.request {
             return locks.get(call.time_left).await?.execute(tables.backend(), &call).await;
         }
+
+        // Other requests concern a lock that was granted. If its session has ended, so has the
+        // lock.
         let disconnects = matches!(call.request, RequestKind::Disconnect { .. });
         let Some(task) = locks.current() else {
             return Ok(if disconnects { Reply::Released } else { Reply::Gone });
@@ -83,6 +88,8 @@ impl<B: SessionLockBackend> SessionLockStore<B> {
         if !disconnects {
             return executing.await;
         }
+
+        // A disconnect must end the lock. If it fails or times out, the whole session is closed.
         if !matches!(timeout(timeouts::before_sending(call.time_left), executing).await, Ok(Ok(_)))
         {
             task.close();

@@ -1,3 +1,5 @@
+//! A pool of SQL sessions, for statements that need no particular session.
+
 use std::{fmt, time::Duration};
 
 use tenure_dialects::sql::{Conversation, Statement, Step};
@@ -55,6 +57,7 @@ impl<C: SessionConnector> SessionPool<C> {
         time_left: Option<Duration>,
     ) -> Result<R, StoreError> {
         let session = self.0.get(time_left).await?;
+        // The guard closes the session if this future is dropped because its time has run out.
         let guard = Unanswered::new(time_left.unwrap_or(timeouts::DEFAULT), || session.close());
         let reply = run(&mut session.channel(time_left), operation).await;
         guard.over();

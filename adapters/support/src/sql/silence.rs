@@ -41,8 +41,9 @@ pub fn limit(detection: Duration, grace: Duration) -> Duration {
     Duration::from_secs(needed.as_secs() + u64::from(needed.subsec_nanos() > 0))
 }
 
-/// Returns how long the client leaves a lock alone after it has reported its loss. A server that
-/// does not answer may still receive the unlock, or the end of the connection.
+/// Returns how long the client waits, after it has reported a lock's loss, before it unlocks or
+/// disconnects. A server that does not answer may still receive either, and would then free the
+/// lock while the holder is stopping.
 #[must_use]
 pub fn linger(grace: Duration) -> Duration {
     grace.saturating_add((grace / 4).min(MARGIN))

@@ -1,3 +1,5 @@
+//! Fences, elections and pruning, which are the same for SQL leases and SQL session locks.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Failure, Leader, ReadToken, StaleToken, Token};

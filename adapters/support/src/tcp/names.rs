@@ -15,9 +15,12 @@ use tokio::time::{Instant, timeout};
 
 use crate::blocking_pool::spawn_blocking;
 
+/// How long a look-up may take before a recent answer is used.
 const SLOW: Duration = Duration::from_millis(500);
+/// How long an answer counts as recent.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
+/// A host and a port.
 type Name = (String, u16);
 
 /// The recent answers. The mutex is never waited for, because a fork may leave it locked.
@@ -43,7 +46,7 @@ async fn or_recent(
     lookup: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
 ) -> io::Result<Vec<SocketAddr>> {
     let key = name.clone();
-    // A task, so that a late answer is there for the next connection.
+    // The look-up runs in a task, so that a late answer is still stored for the next connection.
     let mut lookup = tokio::spawn(async move {
         let addresses = lookup.await?;
         if let Ok(mut answers) = ANSWERS.try_lock() {
@@ -73,6 +76,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_slow_look_up_falls_back_to_a_recent_answer() {
+        // Makes a look-up that takes `seconds`, and returns the answer that was used. Answers are
+        // told apart by their ports.
         let ask = async |seconds, answer| {
             let lookup = async move {
                 sleep(Duration::from_secs(seconds)).await;
@@ -80,9 +85,16 @@ mod tests {
             };
             or_recent(("db.invalid".into(), 1), lookup).await.unwrap()[0].port()
         };
+
+        // The first slow look-up has no recent answer to use. The second uses the fast one's
+        // answer.
         assert_eq!([ask(5, 1).await, ask(0, 2).await, ask(5, 3).await], [1, 2, 2]);
+
+        // The late answer 3 was stored, and is still recent.
         sleep(MAX_AGE / 2).await;
         assert_eq!(ask(5, 4).await, 3);
+
+        // Now all stored answers are too old.
         sleep(MAX_AGE * 2).await;
         assert_eq!(ask(5, 5).await, 5);
     }

@@ -39,7 +39,8 @@ impl Certificate {
         self.0.subject_public_key_info.to_der().ok().map(Into::into)
     }
 
-    /// Checks a server's certificate that is trusted in itself. `der` is what it was parsed from.
+    /// Checks the dates, the purpose and the name of a server's certificate that is trusted
+    /// directly, without a CA. `der` is what it was parsed from.
     pub(super) fn check(
         &self,
         der: &CertificateDer<'_>,
@@ -54,12 +55,15 @@ impl Certificate {
         if time > not_after {
             return Err(CertificateError::ExpiredContext { time, not_after }.into());
         }
+
         // This rejects unknown critical extensions.
         let parsed = if self.is_v1() { None } else { Some(ParsedCertificate::try_from(der)?) };
         let usage = self.0.get::<ExtendedKeyUsage>().map_err(|_| CertificateError::BadEncoding)?;
         if usage.is_some_and(|(_, usage)| !usage.0.contains(&ID_KP_SERVER_AUTH)) {
             return Err(CertificateError::InvalidPurpose.into());
         }
+
+        // A v1 certificate has no extensions, so only its common name can match.
         match (name.filter(|name| !self.has_only_common_name(name)), parsed) {
             (None, _) => Ok(()),
             (Some(name), Some(parsed)) => verify_server_name(&parsed, name),
@@ -67,7 +71,8 @@ impl Certificate {
         }
     }
 
-    /// As in libpq, the common name counts if there is no `subjectAltName`.
+    /// Returns whether the common name is `name` and there is no `subjectAltName`. As in libpq, the
+    /// common name counts only then.
     fn has_only_common_name(&self, name: &ServerName<'_>) -> bool {
         let mut attributes = self.0.subject.0.iter().flat_map(|part| part.0.iter());
         let common_name = attributes.find(|attribute| attribute.oid == COMMON_NAME);

@@ -28,6 +28,7 @@ pub struct Contents {
     bytes: Vec<u8>,
 }
 
+/// The kind and the DER bytes of one PEM section.
 type Section = (SectionKind, Vec<u8>);
 
 /// The fields of a certificate (RFC 5280) and of an encrypted key (RFC 5958).
@@ -112,6 +113,7 @@ impl Contents {
     }
 
     pub(super) fn authorities(&self) -> Result<Vec<CertificateDer<'static>>, ConnectError> {
+        // This call only checks that the file is complete.
         self.certificates()?;
         let authorities = self.intact_authorities();
         if authorities.is_empty() {

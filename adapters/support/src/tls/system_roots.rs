@@ -22,7 +22,8 @@ pub fn system_roots() -> Result<Roots, ConnectError> {
     if folders.is_empty() && env::var_os("SSL_CERT_FILE").is_none() {
         return Ok(of_platform());
     }
-    // Such a folder has several links to each file. As in OpenSSL, only PEM counts there.
+    // A certificate folder has several links to each file, so the paths are deduplicated. As in
+    // OpenSSL, only PEM files count there.
     let entries = folders.iter().flat_map(fs::read_dir).flatten().flatten();
     let paths: BTreeSet<_> = entries.flat_map(|entry| entry.path().canonicalize()).collect();
     let files = paths.iter().filter(|path| path.is_file()).flat_map(fs::read);
@@ -74,9 +75,11 @@ mod tests {
     #[test]
     fn only_the_first_process_reads_the_keychain() {
         let keychain = Keychain::new();
+        // Loads the CAs as `process`, while the keychain holds one certificate that is just `byte`.
         let load = |process, byte: u8| {
             read_or_inherit(&keychain, process, || vec![vec![byte].into()])[0][0]
         };
+        // Process 1 reads the keychain each time. Its child, process 2, gets what 1 first read.
         assert_eq!([load(1, 10), load(1, 11), load(2, 12)], [10, 11, 10]);
     }
 }

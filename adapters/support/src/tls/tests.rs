@@ -29,12 +29,14 @@ fn params(change: impl FnOnce(&mut CertificateParams)) -> CertificateParams {
 }
 
 impl Server {
-    /// Marked as a CA, as by `openssl req -x509`.
+    /// Creates a server with a self-signed certificate that is marked as a CA, as `openssl req
+    /// -x509` makes them.
     fn self_signed(change: impl FnOnce(&mut CertificateParams)) -> Self {
         let key = KeyPair::generate().unwrap();
         Self { certificate: params(change).self_signed(&key).unwrap().into(), key }
     }
 
+    /// Applies `change` to the certificate, and signs it again.
     fn rewritten(self, change: impl FnOnce(&mut x509_cert::TbsCertificate)) -> Self {
         let mut parsed = x509_cert::Certificate::from_der(&self.certificate).unwrap();
         change(&mut parsed.tbs_certificate);
@@ -54,7 +56,8 @@ impl Server {
         pem::encode(&pem::Pem::new("CERTIFICATE", self.certificate.to_vec())).into()
     }
 
-    /// Expects the refusal to contain `expected`, or "accepted", with both versions of TLS.
+    /// Connects with each version of TLS, and asserts that the client's error contains `expected`.
+    /// A successful handshake counts as the text "accepted".
     async fn expect(&self, verify: Verify, ca: &[u8], host: &'static str, expected: &str) {
         let client = Settings::default().with_verify(verify).with_ca(Some(ca.into()));
         for version in ALL_VERSIONS {
@@ -109,6 +112,8 @@ async fn a_self_signed_certificate_in_the_ca_file_is_trusted_for_its_name() {
         server.expect(Verify::ChainAndName, &ca, "other.test", "connect with a host name").await;
         server.expect(Verify::Chain, &ca, "other.test", "accepted").await;
     }
+
+    // The common name does not count if there is an alternative name.
     let server =
         Server::self_signed(|it| it.distinguished_name.push(DnType::CommonName, "cn.test"));
     server.expect(Verify::ChainAndName, &server.pem(), "cn.test", "connect with a host name").await;
@@ -134,11 +139,13 @@ async fn a_listed_certificate_is_checked_before_its_name() {
 
 #[tokio::test]
 async fn only_the_same_bytes_are_trusted_and_only_if_self_signed() {
+    // A certificate with the same key and name, but another serial number, is not the listed one.
     let listed = Server::self_signed(|_| {});
     let ca = listed.pem();
     let reissued = listed.rewritten(|it| it.serial_number = 7_u8.into());
     reissued.expect(Verify::Chain, &ca, HOST, "marked as a CA").await;
 
+    // Listing a certificate that a CA has signed does not make it trusted.
     let ca = params(|it| it.distinguished_name.push(DnType::CommonName, "CA"));
     let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate().unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();

@@ -17,16 +17,21 @@ pub struct Block {
 /// Returns the code blocks of `page` in order.
 pub fn blocks(page: &str) -> Vec<Block> {
     let mut blocks: Vec<Block> = Vec::new();
-    let (mut heading, mut after_block) = ("", false);
+    let mut heading = "";
+    // Whether only empty lines have come since the last block.
+    let mut after_block = false;
     let mut lines = page.lines();
     while let Some(line) = lines.next() {
         let Some(info) = line.trim_start().strip_prefix("```") else {
             if line.starts_with('#') {
                 heading = line.trim_start_matches(['#', ' ']);
             }
-            after_block &= line.is_empty();
+            if !line.is_empty() {
+                after_block = false;
+            }
             continue;
         };
+
         let code = lines.by_ref().take_while(|line| line.trim() != "```");
         let code: String = code.flat_map(|line| [line, "\n"]).collect();
         let language = info.split(',').next().unwrap_or_default().to_owned();
@@ -47,6 +52,7 @@ pub fn table<'a>(page: &'a str, heading: &str) -> Vec<Vec<&'a str>> {
         .skip_while(|line| *line != heading)
         .skip_while(|line| !line.starts_with('|'))
         .take_while(|line| line.starts_with('|'))
+        // Skip the header row and the separator.
         .skip(2)
         .map(|row| row.trim_matches('|').split('|').map(str::trim).collect())
         .collect()

@@ -58,11 +58,14 @@ impl Shell {
     pub fn for_page(path: &str, servers: &[(&'static str, String)]) -> Result<Self> {
         let home = TempDir::new()?;
         symlink(tenure()?, home.path().join("tenure"))?;
+
+        // Stand-ins for the programs that examples run. They only check that they got a token.
         for program in ["backup.sh", "scheduler"] {
             let program = home.path().join(program);
             fs::write(&program, "#!/bin/sh\ntest \"$TENURE_TOKEN\" -gt 0\n")?;
             fs::set_permissions(&program, fs::Permissions::from_mode(0o700))?;
         }
+
         for block in blocks(&page(path)?) {
             let name = block.code.lines().next().and_then(|line| line.strip_prefix("-- "));
             if let Some(name) = name.filter(|name| !name.contains([' ', '/'])) {
@@ -95,10 +98,12 @@ impl Shell {
             let known = self.servers.iter().any(|(example, _)| *example == address);
             ensure!(known, "no test server stands in for {address}");
         }
+
         let script = self
             .servers
             .iter()
             .fold(script.to_owned(), |script, (example, real)| script.replace(example, real));
+
         let home = self.home.path();
         let output = Command::new("sh")
             .args(["-ec", &script])

@@ -1,4 +1,4 @@
-//! The world's store as a backend.
+//! The simulated store of `world.rs` as a backend of `Client`.
 
 use std::{future::pending, pin::Pin};
 
@@ -61,6 +61,7 @@ async fn answer(world: World, delay: u64, request: Request) -> Result<Reply, Bac
         _ => panic!("unexpected request: {kind:?}"),
     };
 
+    // Each lock has a token counter of its own name.
     let names = [&*name, &*name, &nonce.to_string()];
     Ok(match world.request_as(waiter, kind, names, term.as_millis() as u64).await {
         Some(Verdict::Granted(token)) => {

@@ -1,4 +1,6 @@
-//! Work that yields rarely.
+//! Work that blocks its thread for seconds, so that the call is polled late.
+//!
+//! `world.pause` blocks for the given milliseconds. A *step* is one such stretch of blocking work.
 
 use tokio::task::yield_now;
 
@@ -48,6 +50,7 @@ async fn a_late_poll_that_the_lease_survived_is_not_blamed() {
     let locks = client(&world);
 
     let call = locks.with("a", async |_| {
+        // The work blocks once, and later renewals succeed. Then the link is cut.
         world.pause(6_000);
         sleep(TTL).await;
         world.state().is_cut = true;

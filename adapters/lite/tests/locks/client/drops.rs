@@ -14,6 +14,7 @@ async fn the_work_is_dropped_before_the_cleanup_is_spawned() {
     let observed = world.clone();
     let backend = Simulated { world: world.clone(), delay: 0, jitter: 0 };
     let locks = Client::new(world.clone(), backend, move |cleanup| {
+        // The work's resource, which counts as open, must be gone by now.
         assert_eq!(observed.state().open, 0);
         tokio::spawn(cleanup);
     });
@@ -27,6 +28,7 @@ async fn the_work_is_dropped_before_the_cleanup_is_spawned() {
     assert!(timeout(ms(100), call).await.is_err());
     assert!(kept.unwrap().should_stop());
 
+    // The release takes one round trip of 20 ms.
     sleep(20).await;
     assert_eq!(world.holder("a"), None);
 }
@@ -45,7 +47,8 @@ async fn a_panic_releases_the_lock() {
 
 #[tokio::test(start_paused = true)]
 async fn an_acquire_that_its_release_overtakes_is_released_again() {
-    // The second acquire is executed just before its timeout, so its grant is never seen.
+    // With the longer delay, the acquire is executed just before its timeout, so its grant is never
+    // seen.
     for delay in [500, ATTEMPT - 5] {
         let world = World::new(0);
         world.state().faults.push((Kind::Acquire, Fault::DelayRequest(delay)));
@@ -65,6 +68,7 @@ async fn a_cleanup_holds_up_the_next_caller_for_a_second() {
     let never_polled = Client::new(world.clone(), backend, mem::forget);
 
     for locks in [client(&world), never_polled] {
+        // The dropped call's cleanup waits for a lost acquire, or is never polled.
         world.state().faults.push((Kind::Acquire, Fault::LoseRequest));
         assert!(timeout(ms(5), locks.with("a", async |_| ())).await.is_err());
         assert_eq!(locks.with_timeout("a", ms(1_100), async |_| ()).await, Ok(()));

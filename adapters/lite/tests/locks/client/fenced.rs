@@ -1,4 +1,5 @@
-//! Fenced transactions on sqlx (S17, S18).
+//! Tests fenced transactions on sqlx: a write with a stale token is rejected (S17), and a new
+//! holder sees every earlier write (S18).
 
 use std::future::pending;
 
@@ -13,6 +14,7 @@ use crate::{eventually, world::sleep};
 
 const BREAK_THE_LOCK: &str = "UPDATE tenure_v1_lease SET expires_at = '-infinity'";
 
+/// Starts a server with a counter table, and returns it with a pool of this many connections.
 async fn start_with_counter(connections: u32) -> (Server, PgPool) {
     let server = start().await;
     psql(&server, &["CREATE TABLE counter AS SELECT 0 AS value"]).unwrap();
@@ -34,7 +36,7 @@ async fn counter(pool: &PgPool) -> i32 {
 async fn the_transactions_of_a_lease_run_in_order_and_end_with_it() {
     let (_server, pool) = start_with_counter(3).await;
 
-    // `spawn` needs `Send`.
+    // The handler is spawned to prove that these futures are `Send`.
     let handler = tokio::spawn(async move {
         let locks = client(&pool);
         let call = locks.with("job", async |guard| {
@@ -46,6 +48,7 @@ async fn the_transactions_of_a_lease_run_in_order_and_end_with_it() {
             guard
         });
 
+        // A guard that has outlived its call starts no transaction.
         let guard = call.await.unwrap();
         assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::Lost)));
     });
@@ -61,6 +64,7 @@ async fn a_former_holder_is_rejected_even_if_its_successor_rolled_back() {
         Err::<(), _>(FencedError::Database(sqlx::Error::RowNotFound))
     };
 
+    // While the former holder works, the next one takes the lock, and its transaction fails.
     let mut result = None;
     let call = former.with("job", async |guard| {
         guard.fenced(&pool, increment).await.unwrap();
@@ -83,12 +87,13 @@ async fn the_next_holder_waits_for_an_open_transaction() {
     let [former, next] = [client(&pool), client(&pool)];
     let is_open = Notify::new();
 
+    // This block breaks its own lock, and writes only after the next holder is waiting for it.
     let slow = async |tx: &mut PgConnection| {
         psql(&server, &[BREAK_THE_LOCK]).unwrap();
         is_open.notify_one();
         let waits = "SELECT wait_event FROM pg_stat_activity";
         eventually(|| psql(&server, &[waits]).unwrap().contains("transactionid")).await;
-        // Longer than one statement waits.
+        // This is longer than one of the next holder's statements waits for the fence.
         sleep(1_500).await;
         increment(tx).await
     };
@@ -126,6 +131,7 @@ async fn misuse_is_reported_and_commits_nothing() {
     let locks = client(&pool);
 
     let call = locks.with("job", async |guard| {
+        // The block ignores that its transaction has failed or was rolled back.
         for statement in ["SELECT 1 / 0", "ROLLBACK"] {
             let result = guard.fenced(&pool, async |tx| {
                 let value = increment(tx).await;
@@ -135,13 +141,16 @@ async fn misuse_is_reported_and_commits_nothing() {
             assert!(matches!(result.await, Err(FencedError::NotCommitted(_))), "{statement}");
         }
 
+        // The transactions are nested.
         let nested = guard.fenced(&pool, async |_| guard.fenced(&pool, increment).await);
         assert!(matches!(nested.await, Err(FencedError::Refused(_))));
 
+        // The pool's only connection was left in a transaction.
         raw_sql("BEGIN; UPDATE counter SET value = 7").execute(&pool).await.unwrap();
         assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::Refused(_))));
         assert_eq!(counter(&pool).await, 0);
 
+        // The table of fences is missing.
         psql(&server, &["DROP TABLE tenure_v1_fence"]).unwrap();
         assert!(matches!(guard.fenced(&pool, increment).await, Err(FencedError::NotInitialised)));
     });

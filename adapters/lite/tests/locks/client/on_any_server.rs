@@ -1,4 +1,4 @@
-//! What every backend does on its real server.
+//! The checks that the tests of redis-rs and of sqlx both run on their real servers.
 
 use std::{future::pending, sync::Mutex, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{
 pub(super) const LIMIT: Duration = Duration::from_secs(60);
 const TTL: Duration = Duration::from_secs(3_600);
 
-/// Gives settings with which no lease expires, and no request times out on a slow machine.
+/// Configures a client so that no lease expires, and no request times out on a slow machine.
 pub(super) fn unhurried<B: Backend + Clone>(
     locks: Result<Client<Tokio, B>, Error>,
 ) -> Client<Tokio, B> {
@@ -28,7 +28,8 @@ pub(super) async fn refusal(locks: &Client<Tokio, impl Backend + Clone>) -> Stri
     timeout(LIMIT, locks.with("job", async |_| ())).await.unwrap().unwrap_err().to_string()
 }
 
-/// `url` is the full client's address of the same store.
+/// Checks that this client and that of the crate `tenure` exclude each other and share one sequence
+/// of tokens. `url` is the latter's address of the same store.
 pub(super) async fn excludes_the_full_client(
     locks: &Client<Tokio, impl Backend + Clone>,
     url: &str,
@@ -65,12 +66,14 @@ pub(super) async fn callers_take_turns(clients: &[Client<Tokio, impl Backend + C
     assert!(join_all((0..40).map(call)).await.iter().all(Result::is_ok));
 
     let log = log.lock().unwrap();
+    // Each of the 40 calls logged its token twice, with no other token in between.
     assert!(log.is_sorted() && log.chunk_by(u64::eq).map(<[_]>::len).eq([2; 40]), "{log:?}");
 }
 
 pub(super) async fn dropped_calls_leave_no_lock(
     [locks, other]: &[Client<Tokio, impl Backend + Clone>; 2],
 ) {
+    // Drop each call after 0 to 7 ms, or when its work begins. The last always gets that far.
     for millis in (0..8).cycle().take(40).chain([60_000]) {
         let began = Notify::new();
         let call = locks.with("dropped", |_| {
@@ -91,6 +94,7 @@ pub(super) async fn a_long_waiter_reserves_until_it_leaves(
     is_reserved: impl Fn() -> bool,
 ) {
     let call = holder.with("reserved", async |_| {
+        // The waiter is dropped as soon as it has reserved, which must cancel the reservation.
         select! {
             result = waiter.with("reserved", async |_| ()) => panic!("{result:?}"),
             () = eventually(&is_reserved) => {}

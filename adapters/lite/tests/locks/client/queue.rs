@@ -1,4 +1,4 @@
-//! The callers of one client.
+//! The local queue in which the callers of one client wait. Times are in milliseconds.
 
 use std::{cell::RefCell, future::pending, pin::pin};
 
@@ -21,6 +21,7 @@ async fn callers_are_served_in_order_with_two_requests_each() {
 
     assert_eq!(*served.borrow(), Vec::from_iter(0..200));
     assert_eq!(world.state().requests.len(), 400);
+    // Each call takes two round trips of 20 ms. Pauses for other processes add at most a quarter.
     assert!(world.millis() <= 200 * 40 * 5 / 4, "it took {} ms", world.millis());
 }
 
@@ -50,6 +51,7 @@ async fn a_timeout_includes_the_wait_in_the_queue() {
         assert!((limit..=limit + 200).contains(&(world.millis() - start)));
     };
 
+    // The holder is first a caller of the same client, and then another client.
     for holder in [locks.clone(), client(&world)] {
         holder.with("a", |_| join_all([2_000, 500, 3_000, 3_000].map(&wait))).await.unwrap();
         assert!(world.state().reservations.is_empty());
@@ -62,6 +64,8 @@ async fn an_outage_is_not_reported_as_a_holder() {
     let locks = client(&world);
     world.state().is_cut = true;
 
+    // Only the first caller sends requests. The others time out behind it, one before and one after
+    // its first request has failed.
     let wait = |limit| locks.with_timeout("a", ms(limit), async |_| ());
     let (first, early, late) = join!(wait(2 * ATTEMPT), wait(100), wait(ATTEMPT + 100));
 
@@ -100,6 +104,7 @@ async fn a_token_that_goes_back_is_reported() {
     }
     assert!(world.state().warnings.is_empty());
 
+    // The store loses its counters.
     world.state().counters.clear();
     locks.with("b", async |_| ()).await.unwrap();
     assert!(world.state().warnings.concat().contains("lost data"));

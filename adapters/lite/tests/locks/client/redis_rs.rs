@@ -63,10 +63,12 @@ async fn the_prefix_and_clock_tokens_apply() {
     let options = RedisOptions::new().prefix("shop:".into()).unwrap().clock_tokens();
     let locks = unhurried(tenure_lite::redis_rs(connection.clone(), options));
 
+    // A token from the server's clock is far higher than any from a counter.
     assert!(locks.with("job", async |guard| guard.token().get()).await.unwrap() > 1 << 50);
     excludes_the_full_client(&locks, &format!("{url}?prefix=shop:")).await;
     assert!(matches!(locks.with("__tenure:1:token", async |_| ()).await, Err(Error::Invalid(_))));
 
+    // A database or a login belongs to the connection, and is refused as an option.
     for options in
         [RedisOptions::new().database(2), RedisOptions::new().login("".into(), "secret".into())]
     {
@@ -80,6 +82,7 @@ async fn the_prefix_and_clock_tokens_apply() {
 #[tokio::test]
 async fn an_unsafe_server_is_refused_until_it_is_corrected() {
     let server = start(&[]).unwrap();
+    // The self-check must work with and without the right to run `INFO`.
     for rights in ["+info", "-info"] {
         for protocol in ["resp2", "resp3"] {
             cli(&server, &["ACL", "SETUSER", "default", rights]).unwrap();

@@ -24,6 +24,7 @@ const NAMES: [&str; 2] = ["a", "b"];
 struct Process {
     world: World,
     locks: Client<World, Simulated>,
+    /// How many calls have been made. It numbers them.
     arrivals: Cell<u32>,
     last_served: RefCell<[u32; NAMES.len()]>,
 }
@@ -42,6 +43,7 @@ impl Process {
     /// Makes a call whose work checks the lease and the FIFO order.
     async fn call(&self, longest_work: u64) -> Result<(), Error> {
         let world = &self.world;
+        // A quarter of the calls go to the second lock. Each is a try, a short wait or a long one.
         let index = usize::from(world.below(4) == 0);
         let limit = [0, world.below(1_000), 10 * TTL, 10 * TTL][world.below(4) as usize];
         let arrival = self.arrivals.get() + 1;
@@ -59,7 +61,8 @@ impl Process {
     }
 }
 
-/// Drops `call` at an await. An even `point` is just before a poll, and an odd one just after it.
+/// Drops `call` at the given `point`, and then returns `None`. Each poll has two points: an even
+/// one just before it, and an odd one just after it.
 async fn drop_at<T>(point: usize, call: impl Future<Output = T>) -> Option<T> {
     let mut call = pin!(call);
     let mut points = 0..;
@@ -79,7 +82,8 @@ fn assert_nothing_is_left(world: &World) {
     assert_eq!(world.state().open, 0);
 }
 
-/// Returns whether the victim was dropped, or had ended before `point`.
+/// Runs all callers, and drops the first one, the *victim*, at `point`. Returns `false` if it had
+/// ended before that.
 async fn run_with_drop(seed: u64, point: usize) -> bool {
     let world = &World::new(seed);
     let processes = [Process::new(world), Process::new(world)];

@@ -42,6 +42,7 @@ async fn two_pools_share_locks() {
     on_any_server::dropped_calls_leave_no_lock(&clients).await;
     excludes_the_full_client(&clients[0], &url(&server)).await;
 
+    // Any characters are allowed in a name, but at most 4,096 bytes.
     assert_eq!(clients[0].with("'; \0 größe", async |_| ()).await, Ok(()));
     assert!(matches!(
         clients[0].with(&"x".repeat(4_097), async |_| ()).await,
@@ -66,6 +67,7 @@ async fn the_search_path_selects_the_schema() {
     psql(&server, &["CREATE SCHEMA locks"]).unwrap();
     tenure::init(&url).await.unwrap();
 
+    // The default search path does not find the tables.
     assert!(refusal(&client(&plain)).await.contains("tenure store init"));
 
     let options = (*plain.connect_options()).clone().options([("search_path", "public,locks")]);
@@ -78,6 +80,7 @@ async fn a_standby_a_wrong_login_and_a_closed_pool_end_the_wait() {
     let standby = postgres::standby_of(&server).unwrap();
     assert!(refusal(&client(&pool(&standby, 1))).await.contains("standby and takes no locks"));
 
+    // The error for a wrong login does not show the password.
     let pool = pool(&server, 1);
     let options = (*pool.connect_options()).clone().username("nobody").password("hunter2");
     let locks = client(&PgPool::connect_lazy_with(options));
@@ -100,6 +103,7 @@ async fn no_lease_is_taken_in_a_transaction_that_was_left_open() {
         // The second round comes after the self-check.
         let locks = client(&pool);
         for _ in 0..2 {
+            // Leave a transaction open. The lease must still be visible to the other client.
             _ = sqlx::raw_sql(leftover).execute(&pool).await;
             let call = locks.with("job", |_| other.try_with("job", async |_| ()));
             assert_eq!(timeout(LIMIT, call).await.unwrap(), Ok(Err(Error::Busy)));
@@ -134,6 +138,8 @@ async fn a_request_that_times_out_gives_up_its_place_in_the_pool() {
         result = hasty.with("hangs", async |_| ()) => panic!("{result:?}"),
         () = eventually(|| psql(&server, &[waits]).unwrap().contains("PgSleep")) => {}
     }
+
+    // The pool's only connection hung, so this works only if it has been replaced.
     assert_eq!(client(&pool).try_with("job", async |_| ()).await, Ok(()));
 }
 
@@ -143,7 +149,7 @@ async fn a_session_with_foreign_prepared_statements_is_blamed_on_a_pooler() {
     let pool = pool(&server, 1);
     let locks = client(&pool);
 
-    // As another client of a pooler's session would leave it.
+    // Take the name of sqlx's first prepared statement, as another client of a pooler would.
     sqlx::raw_sql("PREPARE sqlx_s_1 AS SELECT 1").execute(&pool).await.unwrap();
     let error = locks.try_with("job", async |_| ()).await.unwrap_err();
     assert!(error.to_string().contains("PgBouncer"), "{error}");

@@ -35,6 +35,7 @@ async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, response: String
     }
 }
 
+/// Returns a response with `status` and no body.
 fn empty(status: u16) -> String {
     format!("HTTP/1.1 {status} \r\ncontent-length: 0\r\n\r\n")
 }
@@ -64,6 +65,8 @@ async fn background_requests_leave_a_connection_for_leases() {
     let (listener, host) = listen().await;
     let client = HttpClient::new(&host, None).unwrap();
     let write = || client.background(get(&client, "/pages"));
+
+    // The server answers nothing, and only waits for the lease's request to arrive.
     let lease_arrives = async {
         let mut unanswered = Vec::new();
         loop {
@@ -76,6 +79,8 @@ async fn background_requests_leave_a_connection_for_leases() {
             unanswered.push(stream);
         }
     };
+
+    // Four background requests would take all connections if they were not limited.
     select! {
         biased;
         _ = async { join!(write(), write(), write(), write()) } => panic!("never answered"),
@@ -88,6 +93,7 @@ async fn background_requests_leave_a_connection_for_leases() {
 async fn connection_is_replaced_after_a_refusal_and_kept_after_success() {
     let (listener, host) = listen().await;
     let client = HttpClient::new(&host, None).unwrap();
+    // Each connection always answers with one status, so a new status means a new connection.
     spawn(async move {
         for status in [403, 503, 200] {
             spawn(serve(listener.accept().await.unwrap().0, empty(status)));
@@ -98,7 +104,7 @@ async fn connection_is_replaced_after_a_refusal_and_kept_after_success() {
     }
 }
 
-/// No response here ever ends, so a client that reads on would hang.
+/// None of these responses ever ends, so a client that kept reading would hang.
 #[tokio::test]
 async fn oversized_response_is_refused_before_its_end() {
     let over = MAX_BODY + 1;
@@ -131,11 +137,15 @@ async fn tls_checks_what_the_settings_ask_for_and_explains_failures() {
         let key = KeyPair::generate().unwrap();
         (CertificateParams::new([name.to_owned()]).unwrap().signed_by(&key, &ca).unwrap(), key)
     };
+
     let (certificate, key) = issue("client");
     let identity = [certificate.pem().into_bytes(), key.serialize_pem().into_bytes()];
     let anonymous = Settings::default().with_ca(Some(ca.pem().into_bytes()));
     let good = anonymous.clone().with_identity(Some(identity));
     let distrusting = good.clone().with_ca(Some(other_ca.pem().into_bytes()));
+
+    // Each case has the name in the server's certificate, the client's settings, and the advice
+    // that the error must contain. `None` means success.
     for (server_name, settings, remedy) in [
         ("127.0.0.1", good.clone(), None),
         ("127.0.0.1", anonymous, Some("requires a valid client certificate")),

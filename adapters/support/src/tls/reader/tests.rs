@@ -21,13 +21,17 @@ fn a_bundle_yields_all_its_cas_however_it_was_saved() {
     let [a, b] = issued.each_ref().map(rcgen::Certificate::pem);
     let marked = format!("\u{feff}{a}\u{feff}{b}");
     let bundles: [Vec<u8>; _] = [
+        // UTF-16 in both byte orders, with byte order marks.
         marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        // Other line endings, and an older label.
         marked.replace('\n', "\r").into(),
         marked.replace('\n', " \t\r\n").into(),
         marked.replace(" CERT", " X509 CERT").into(),
+        // No line break between the certificates.
         format!("{}{b}", a.trim()).into(),
         format!("{}\u{feff}{b}", a.trim()).into(),
+        // Other sections, a commented-out certificate, and text that is not UTF-8.
         format!("{a}{}{b}", section("CERTIFICATE", b"other")).into(),
         format!("{a}{}{b}", section("ENCRYPTED PRIVATE KEY", b"other")).into(),
         format!("{a}#{}{b}", issue().cert.pem()).into(),
@@ -55,6 +59,7 @@ fn a_revocation_list_stays_with_its_ca() {
 #[test]
 fn trust_settings_decide_whether_a_ca_may_sign_for_servers() {
     let ca = issue().cert;
+    // The DER tags of OpenSSL's lists of trusted and of rejected usages.
     let trusted = 0x30;
     let rejected = 0xa0;
     for (tag, usage, expected) in [
@@ -66,6 +71,7 @@ fn trust_settings_decide_whether_a_ca_may_sign_for_servers() {
         (rejected, ID_KP_EMAIL_PROTECTION, true),
     ] {
         let mut settings = vec![vec![usage]].to_der().unwrap();
+        // Byte 2 is the tag of the inner list.
         settings[2] = tag;
         let text = section("TRUSTED CERTIFICATE", &[ca.der(), &*settings].concat());
         let expected = expected.then(|| vec![ca.der().clone()]);

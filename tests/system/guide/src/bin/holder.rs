@@ -15,8 +15,8 @@ use anyhow::{Result, bail, ensure};
 use tenure::{ErrorKind, Lock, LossReason, blocking};
 
 /// For leases that must not expire during a test.
-const LONG_TERM: Duration = Duration::from_secs(600);
-const SHORT_TERM: Duration = Duration::from_secs(12);
+const LONG_TTL: Duration = Duration::from_secs(600);
+const SHORT_TTL: Duration = Duration::from_secs(12);
 
 fn main() -> Result<ExitCode> {
     let [_, scenario, url, name] = &env::args().collect::<Vec<_>>()[..] else {
@@ -24,7 +24,7 @@ fn main() -> Result<ExitCode> {
     };
     match scenario.as_str() {
         "blocking" => {
-            let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(LONG_TERM);
+            let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(LONG_TTL);
             let _guard = lock.build()?.acquire()?;
         }
         "report" => report(url, name)?,
@@ -36,7 +36,7 @@ fn main() -> Result<ExitCode> {
 
 #[tokio::main]
 async fn async_main(scenario: &str, url: &str, name: &str) -> Result<ExitCode> {
-    let lock = Lock::builder(tenure::connect(url).await?, name).ttl(LONG_TERM).build()?;
+    let lock = Lock::builder(tenure::connect(url).await?, name).ttl(LONG_TTL).build()?;
     match scenario {
         "failing-work" => {
             let failed = lock.with(async |_| Err::<(), _>("the work failed")).await?;
@@ -66,21 +66,23 @@ async fn async_main(scenario: &str, url: &str, name: &str) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints whether the lease is still held after the input.
+/// Acquires the lock, waits for a line of input, and prints whether the lease is still held.
 fn report(url: &str, name: &str) -> Result<()> {
-    let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(SHORT_TERM).build()?;
+    let lock = blocking::Lock::builder(blocking::connect(url)?, name).ttl(SHORT_TTL).build()?;
     let guard = lock.acquire()?;
     wait_for_input()?;
     println!("{:?}", guard.check().map_err(|lost| lost.reason));
     Ok(())
 }
 
-/// Forks while it holds a lock and a permit. The child uses the same ones, and drops the guards.
+/// Forks while this process holds a lock and a permit. Checks that the child cannot use or release
+/// them, but can acquire its own, and that the parent keeps both.
 fn fork(url: &str, name: &str) -> Result<()> {
     let store = blocking::connect(url)?;
-    let lock = |name| blocking::Lock::builder(store.clone(), name).ttl(SHORT_TERM).build();
-    let (parents, childs) = (lock(name.to_owned())?, lock(format!("{name}-child"))?);
-    let guard = parents.acquire()?;
+    let lock = |name| blocking::Lock::builder(store.clone(), name).ttl(SHORT_TTL).build();
+    let parent_lock = lock(name.to_owned())?;
+    let child_lock = lock(format!("{name}-child"))?;
+    let guard = parent_lock.acquire()?;
     let permits = blocking::Semaphore::from_lock(lock(format!("{name}-permits"))?, 2)?;
     let permit = permits.acquire()?;
 
@@ -88,15 +90,20 @@ fn fork(url: &str, name: &str) -> Result<()> {
     let child = unsafe { libc::fork() };
     ensure!(child >= 0, "cannot fork");
     if child == 0 {
+        // The inherited guard and permit are lost in the child.
         ensure!(guard.held().is_none() && guard.wait_lost() == LossReason::Forked);
         ensure!(guard.cancellation_token().is_cancelled());
         ensure!(!guard.release().confirmed);
         ensure!(permit.held().is_none() && permit.cancellation_token().is_cancelled());
-        let own_permit = permits.acquire_timeout(LONG_TERM / 10)?;
+
+        // The child can acquire a permit and a lock of its own, but not the parent's lock.
+        let own_permit = permits.acquire_timeout(LONG_TTL / 10)?;
         ensure!(own_permit.slot() != permit.slot() && !permit.release().confirmed);
-        let own = childs.acquire_timeout(LONG_TERM / 10)?;
-        ensure!(parents.try_acquire().is_err_and(|error| error.kind() == ErrorKind::Busy));
-        sleep(SHORT_TERM + SHORT_TERM / 4);
+        let own = child_lock.acquire_timeout(LONG_TTL / 10)?;
+        ensure!(parent_lock.try_acquire().is_err_and(|error| error.kind() == ErrorKind::Busy));
+
+        // The child's leases outlive their TTL, so they are being renewed.
+        sleep(SHORT_TTL + SHORT_TTL / 4);
         own.check()?;
         own_permit.check()?;
         // The exit completes this release.
@@ -104,12 +111,13 @@ fn fork(url: &str, name: &str) -> Result<()> {
         return Ok(());
     }
 
+    // After the child's exit, the parent still holds its leases, and the child's lock is free.
     let mut status = 0;
     // SAFETY: `status` is valid for a write.
     ensure!(unsafe { libc::waitpid(child, &raw mut status, 0) } == child && status == 0);
     guard.check()?;
     permit.check()?;
-    ensure!(childs.try_acquire()?.release().confirmed && guard.release().confirmed);
+    ensure!(child_lock.try_acquire()?.release().confirmed && guard.release().confirmed);
     Ok(())
 }
 

@@ -8,9 +8,10 @@ use embedded_storage_async::nor_flash::{ErrorType, NorFlash, NorFlashErrorKind, 
 pub(super) struct Chip {
     pub(super) bytes: Vec<u8>,
     /// How many more bytes can be written or erased before the power fails.
-    pub(super) power: usize,
-    /// How many reads succeed before a single one fails.
+    pub(super) bytes_until_power_cut: usize,
+    /// How many reads succeed before a single one fails. That failure resets this to `None`.
     pub(super) good_reads: Option<usize>,
+    /// How often each of the 16 pages has been erased.
     pub(super) erases: [usize; 16],
     /// Writes and erases of these bytes succeed, and change nothing.
     pub(super) protected: Range<u32>,
@@ -19,19 +20,25 @@ pub(super) struct Chip {
 impl Chip {
     pub(super) fn erased() -> Self {
         let bytes = vec![0xff; 16 * Self::ERASE_SIZE];
-        Self { bytes, power: usize::MAX, good_reads: None, erases: [0; 16], protected: 0..0 }
+        Self {
+            bytes,
+            bytes_until_power_cut: usize::MAX,
+            good_reads: None,
+            erases: [0; 16],
+            protected: 0..0,
+        }
     }
 
-    /// Changes only half of the byte at which the power fails.
+    /// Sets the byte at the offset `at`. If the power fails there, only half of the byte changes.
     fn set(&mut self, at: usize, value: u8) -> Result<(), NorFlashErrorKind> {
         if u32::try_from(at).is_ok_and(|at| self.protected.contains(&at)) {
             return Ok(());
         }
-        if self.power == 0 {
+        if self.bytes_until_power_cut == 0 {
             self.bytes[at] = self.bytes[at] & 0xf0 | value & 0x0f;
             return Err(NorFlashErrorKind::Other);
         }
-        self.power -= 1;
+        self.bytes_until_power_cut -= 1;
         self.bytes[at] = value;
         Ok(())
     }
@@ -67,6 +74,7 @@ impl NorFlash for Chip {
     }
 
     async fn write(&mut self, offset: u32, bytes: &[u8]) -> Result<(), Self::Error> {
+        // A write to NOR flash can only clear bits.
         (offset as usize..).zip(bytes).try_for_each(|(at, new)| self.set(at, self.bytes[at] & new))
     }
 }
