@@ -1,3 +1,5 @@
+//! Holder records, status and breaking. A lock's holder record is a separate blob.
+
 use bytes::Bytes;
 use tenure_core::{Leader, Nonce, Reply, RequestKind, Token};
 use tenure_dialects::azure_blob::{BlobName, LONGEST_TERM, Observation, leader};
@@ -32,7 +34,8 @@ impl Admin for AzureBlobStore {
                 let read = leader::look();
                 let stored =
                     container.background(container.send(&blob, &read, Bytes::new())).await?;
-                // The token stays in the blob while another program holds the lease.
+                // Show the record only if its holder still has the lease. The last token stays in
+                // the lock's blob even while another program holds the lease.
                 if let Some((holder, _)) = container.decode(&stored, leader::read)?
                     && self.is_held_by(lock, holder).await?
                 {

@@ -1,3 +1,6 @@
+//! Sends the requests of the Blob Storage *dialect*, the code in `tenure-dialects` that chooses
+//! each HTTP operation and interprets its response, but does no I/O.
+
 use std::{
     fmt::{self, Display},
     sync::Arc,
@@ -18,6 +21,7 @@ use tenure_support::{Attempts, http::Response};
 pub(crate) struct Container {
     account: Account,
     name: String,
+    /// The acquires in progress, so that a release can stop its own acquire between two operations.
     attempts: Attempts,
 }
 
@@ -48,7 +52,8 @@ impl Container {
                 Step::Done(Ok(reply)) => return Ok(reply),
                 Step::Done(Err(cause)) => break self.error(cause, &responses),
             };
-            // Once the lease is acquired the request continues, so that the machine learns of it.
+            // A cancelled acquire stops before it takes the lease. Once it has the lease it
+            // continues, so that the lock's state machine learns of the grant.
             if let Operation::Create | Operation::Acquire { .. } = operation {
                 attempt.ensure_active()?;
             }
@@ -107,7 +112,8 @@ impl Container {
         self.background(self.account.ask(request)).await
     }
 
-    /// Runs requests that no state machine times, with a timeout.
+    /// Runs requests that are not part of a lease, and so have no deadline of their own, with a
+    /// timeout.
     pub(crate) async fn background<T>(
         &self,
         requests: impl Future<Output = Result<T, StoreError>>,

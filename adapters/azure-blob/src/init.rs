@@ -14,6 +14,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let answer = container.send_to_container("PUT", "restype=container").await;
     let answer = answer.map_err(ConnectError::Unreachable)?;
     match answer.status {
+        // 201 means that the container was created, and 409 that it already exists.
         201 | 409 => Ok(()),
         _ => Err(ConnectError::Unreachable(
             container.error(DialectError::of(read(&answer)), [&answer]),

@@ -1,3 +1,5 @@
+//! The values that leaders publish. Each is a separate blob, whose metadata names its leader.
+
 use bytes::Bytes;
 use tenure_core::Leader;
 use tenure_dialects::azure_blob::{BlobName, leader};
@@ -24,7 +26,8 @@ impl Leaders for AzureBlobStore {
         Box::pin(async move {
             let container = self.container();
             let blob = BlobName::of_leader(lock.as_bytes());
-            // The value comes first: if its leader still holds the lock afterwards, it was current.
+            // Read the value before the lock: if its leader still holds the lock afterwards, the
+            // value was current.
             let read = leader::look();
             let response = container.background(container.send(&blob, &read, Bytes::new())).await?;
             let Some((leader, _)) = container.decode(&response, leader::read)? else {
@@ -38,7 +41,7 @@ impl Leaders for AzureBlobStore {
 }
 
 impl AzureBlobStore {
-    /// Writes `value` to `blob`, unless that has a later one. Returns whether it did.
+    /// Writes `value` to `blob`, unless the blob has a later value. Returns whether it was written.
     pub(crate) async fn publish(
         &self,
         blob: &BlobName<'_>,
@@ -46,6 +49,8 @@ impl AzureBlobStore {
         value: &[u8],
     ) -> Result<bool, StoreError> {
         let container = self.container();
+
+        // The write is conditional on the blob being unchanged. After a conflict, read it again.
         loop {
             let response = container.send(blob, &leader::look(), Bytes::new()).await?;
             let current = container.decode(&response, leader::read)?;
@@ -57,6 +62,7 @@ impl AzureBlobStore {
         }
     }
 
+    /// Returns whether `leader` holds the lease of `lock` now.
     pub(crate) async fn is_held_by(
         &self,
         lock: &LockName,

@@ -59,6 +59,7 @@ impl AzureBlobStore {
         }
     }
 
+    /// Sends the operations of a fence check for the page blob `blob` until it has a verdict.
     async fn run_check(
         &self,
         blob: &str,
@@ -80,6 +81,7 @@ impl AzureBlobStore {
                     last = Some(answer);
                 }
                 Step::Done(verdict) => {
+                    // The outer error is a failed request, and the inner one is a stale token.
                     return Ok(verdict.map_err(|error| container.error(error, &last))??);
                 }
             }

@@ -19,7 +19,8 @@ pub(crate) async fn self_check(container: &Container) -> Result<Guarantees, Conn
     };
     container.background(read_probe).await.map_err(ConnectError::Unreachable)?;
 
-    // The probe for hidden headers is not needed: CORS does not apply to this client.
+    // The dialect's check for headers that CORS hides is skipped, because it concerns only
+    // browsers.
     let account = container.send_to_container(ACCOUNT_METHOD, ACCOUNT_QUERY).await;
     let account = account.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(read(&account))?;

@@ -86,6 +86,7 @@ impl AzureBlobStore {
         })
     }
 
+    /// Reads whether the lock's blob is leased, and the nonce and token of its last grant.
     pub(crate) async fn observe(&self, lock: &LockName) -> Result<Observation, StoreError> {
         let container = self.container();
         let blob = BlobName::of(lock.as_bytes());

@@ -48,6 +48,7 @@ impl<'u> Address<'u> {
             _ => return Err(UrlError::Scheme.to_string()),
         };
 
+        // The login is either absent or `NAME:KEY`.
         let (name, key) = match (parsed.user(), parsed.password()) {
             (None, None) => (None, None),
             (Some(_), None) => return Err("there is no : before the key".to_owned()),
@@ -68,6 +69,7 @@ impl<'u> Address<'u> {
         let path = path.collect::<Option<Vec<_>>>().filter(|path| !path.is_empty());
         let path = path.ok_or("the path must consist of names of letters, digits, -, _ and $")?;
 
+        // A host of one word is an account's name, and gets the service's domain.
         let link = if host.contains(['.', ':']) || host == "localhost" {
             Link::new(host, secure)
         } else {
@@ -91,6 +93,7 @@ fn borrow_from<'u>(url: &'u str, part: &str) -> Option<&'u str> {
     url.matches(part).next()
 }
 
+/// Returns whether `name` is a path segment that needs no escaping.
 fn is_plain(name: &str) -> bool {
     let sign = |byte| b"-_$".contains(&byte);
     !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || sign(byte))

@@ -82,6 +82,7 @@ fn code_and_message(response: &Response) -> (Option<String>, String) {
     (code.map(str::to_owned), server_text(first_line, []))
 }
 
+/// Classifies an error response by its HTTP status, Cosmos DB's substatus and the error code.
 fn kind(response: &Response, code: &str, message: &str) -> ErrorKind {
     match (response.status, response.header("x-ms-substatus"), code) {
         // Cosmos DB is changing its write region, or no replica has caught up yet.
@@ -115,6 +116,9 @@ mod tests {
         let odata = r#"{"odata.error":{"code":"TableNotFound","message":{"value":"No table."}}}"#;
         let cosmos = r#"{"code":"Forbidden","message":"Moved.\u001b[2J\r\nActivityId: 1"}"#;
         let denied = "x-ms-error-code: AuthorizationPermissionMismatch\n";
+
+        // Each case is a response's status, headers and body, and then the error's expected kind,
+        // code and end of message.
         for (status, headers, body, kind, code, end) in [
             (503, "", xml, Overloaded, "ServerBusy", "(HTTP 503 ServerBusy: Over the limit.)"),
             (404, "", odata, NotInitialised, "TableNotFound", "TableNotFound: No table.)"),

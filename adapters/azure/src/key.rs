@@ -1,3 +1,5 @@
+//! Signs requests with an account key, and detects rejections that are caused by clock skew.
+
 use std::{
     fmt,
     time::{Duration, SystemTime},
@@ -64,6 +66,7 @@ pub fn dated(date: &str, answer: Answer) -> Result<Answer, StoreError> {
     Ok(answer)
 }
 
+/// Returns the time between two HTTP dates, in either order.
 fn skew(one: &str, other: &str) -> Option<Duration> {
     let one = httpdate::parse_http_date(one).ok()?;
     let other = httpdate::parse_http_date(other).ok()?;

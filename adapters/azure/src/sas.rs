@@ -31,7 +31,8 @@ pub(crate) fn split_connect_timeout(url: Secret) -> (Secret, Duration) {
     (Secret::new(url), limit.unwrap_or(connecting::TIMEOUT))
 }
 
-/// Returns a warning for each unknown option. Those are still sent: Azure adds fields over time.
+/// Checks that the query is a signature and has none of the [`SELECTORS`]. Returns a warning for
+/// each unknown option. Unknown options are still sent, because Azure adds fields over time.
 pub(crate) fn check_options(options: &mut UrlOptions) -> Result<Vec<Finding>, ConnectError> {
     options.lowercase_names();
     if options.take_secret("sig").is_none() {
@@ -41,6 +42,8 @@ pub(crate) fn check_options(options: &mut UrlOptions) -> Result<Vec<Finding>, Co
             .map_err(|e| ConnectError::Invalid(format!("{cause}: {e}")))?;
         return Err(ConnectError::Invalid(cause.to_owned()));
     }
+
+    // `take_secret` removes an option, so only the unknown ones are left at the end.
     for field in FIELDS.split(' ') {
         options.take_secret(field);
     }

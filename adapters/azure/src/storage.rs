@@ -66,7 +66,8 @@ enum Credential {
 }
 
 impl Credential {
-    /// Reads the contents of `password_file`. `start` is what the URL puts before a signature.
+    /// Parses the contents of `password_file`, which are an account key or a signature. `start` has
+    /// the signature's fields that the URL itself gives, and is put before the file's.
     fn read(start: &Secret, text: &Secret) -> Option<Self> {
         let text = text.expose();
         if !text.contains("sig=") {
@@ -78,8 +79,8 @@ impl Credential {
         Some(Self::Signature(Secret::new(query)))
     }
 
-    /// Returns a credential that follows `file`. `self` was parsed from its current contents, and
-    /// `query` is the signature that resulted.
+    /// Returns a credential that is parsed again whenever `file` changes. `self` was parsed from
+    /// the file's current contents, and `query` is the signature that resulted.
     fn reloaded_from(
         self,
         file: Rotating<Secret>,
@@ -91,6 +92,7 @@ impl Credential {
         let url_fields = query.expose().strip_suffix(contents.expose().trim_start_matches('?'));
         let url_fields = Secret::new(url_fields.unwrap_or_default());
 
+        // The first call returns `self`. Later calls parse the file's new contents.
         let mut initial = Some(self);
         let parse = move |text: &Secret| {
             let credential = initial.take().or_else(|| Self::read(&url_fields, text));

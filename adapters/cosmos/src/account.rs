@@ -1,3 +1,5 @@
+//! The address of a Cosmos DB account, and the signing and sending of its requests.
+
 use std::{
     fmt::{self, Display},
     sync::Arc,
@@ -32,6 +34,7 @@ pub(crate) struct Account {
     /// The scope for which Entra tokens are requested.
     scope: String,
     credential: Credential,
+    /// The session tokens that keep reads from going to a stale replica.
     session: Session,
 }
 
@@ -83,6 +86,8 @@ impl Account {
         body: String,
     ) -> Result<Answer, StoreError> {
         let date = date();
+
+        // Sign the request with the key, or attach the identity's token.
         let (kind, link) = resource(path);
         let authorization = match &self.credential {
             Credential::Key(key) => {
@@ -100,6 +105,7 @@ impl Account {
         };
         let authorization = utf8_percent_encode(&authorization, NON_ALPHANUMERIC).to_string();
 
+        // Build the request. A read of an item (`docs`) carries the session tokens.
         let uri = utf8_percent_encode(path, ESCAPED).to_string();
         let mut request = Request::builder().method(method).uri(uri);
         if method == "GET"
@@ -119,7 +125,8 @@ impl Account {
         })?;
 
         let answer = self.link.ask(request).await?;
-        // Tokens of databases and containers belong to another log.
+        // Keep only the session tokens of items. Those of databases and containers count the writes
+        // of another log.
         if kind == "docs" {
             self.session.observe(&answer);
         }
@@ -133,6 +140,8 @@ impl Account {
 fn resource(path: &str) -> (&str, &str) {
     let path = path.trim_matches('/');
     let (parent, last) = path.rsplit_once('/').unwrap_or(("", path));
+
+    // Paths alternate between a type and a name, so an odd number of segments names a list.
     if path.is_empty() || path.split('/').count() % 2 == 1 {
         (last, parent)
     } else {

@@ -1,3 +1,6 @@
+//! Reads and writes *records*, the versioned documents that hold locks, fences and leader values,
+//! in a Cosmos DB container or an Azure table.
+
 use std::{
     fmt::{self, Display},
     sync::Arc,
@@ -29,7 +32,8 @@ impl Collection {
         url: &str,
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<Self, ConnectError> {
-        // The accounts get the original, in which `password_file` has not been replaced.
+        // The resolved URL only selects the service. Each account parses the original URL, in which
+        // `password_file` has not been replaced.
         if StoreAddress::resolve("cosmos", url)?.expose().starts_with("azure-table") {
             let (account, table) = storage::Account::parse(storage::Service::Table, url, identity)?;
             return Ok(Self::Table { account, table });
@@ -38,7 +42,8 @@ impl Collection {
         Ok(Self::Cosmos { account, database, container })
     }
 
-    /// Sends one operation, and returns the response with its meaning, which is never a failure.
+    /// Sends one operation. Returns its interpreted answer, which is never `Answer::Failed`, and
+    /// the raw response.
     pub(crate) async fn send(
         &self,
         key: Key<'_>,

@@ -1,3 +1,5 @@
+//! Fenced changes to an application's own Cosmos DB items.
+
 use serde_json::{Map, Value};
 use tenure_core::Token;
 use tenure_dialects::record::{DialectError, fence::verdict};
@@ -62,6 +64,7 @@ impl RecordStore {
         );
 
         loop {
+            // Read the item. A 404 from a lagging replica does not mean that the item is missing.
             let read =
                 collection.background(account.ask("GET", &path, &headers, String::new())).await?;
             let mut fields: Map<String, Value> = match read.status {
@@ -70,6 +73,7 @@ impl RecordStore {
                 _ => return Err(collection.unexpected(&read).into()),
             };
 
+            // Check `token` against the highest one that the item has seen.
             let highest = match fields.get(FIELD) {
                 None => None,
                 Some(digits) => {
@@ -87,6 +91,7 @@ impl RecordStore {
             fields.entry("ttl").or_insert((-1).into());
             let body = Value::Object(fields).to_string();
 
+            // Replace the item if it is unchanged, or create it if it was missing.
             let etag = if read.status == 200 { read.header("etag") } else { None };
             let written = match etag {
                 Some(etag) => {
@@ -97,7 +102,8 @@ impl RecordStore {
             };
             match written.status {
                 200 | 201 => return Ok(()),
-                // Another client wrote first. After a create, 404 means that the container is gone.
+                // These statuses mean that another client changed or deleted the item, so start
+                // again. A 404 after a create is an error instead: the container is gone.
                 404 if read.status == 200 => {}
                 409 | 412 | 449 => {}
                 _ => return Err(collection.unexpected(&written).into()),

@@ -25,7 +25,7 @@ pub(crate) async fn self_check(collection: &Collection) -> Result<Guarantees, Co
         guarantees.fencing = Fencing::LostWithData;
         let text = "this is an emulator: its data may not be durable";
         guarantees.findings.push(Finding::new(text));
-        // Azure itself is known to enforce conditions.
+        // Only an emulator is probed for conditional writes. Azure is known to enforce them.
         guarantees.findings.extend(record::probe(collection).await?);
     }
     Ok(guarantees)
@@ -106,6 +106,7 @@ mod tests {
 
     use super::*;
 
+    /// Returns an account's properties. `several` is whether it accepts writes in several regions.
     fn account(several: bool, regions: usize, consistency: &str) -> Value {
         json!({
             "enableMultipleWriteLocations": several,

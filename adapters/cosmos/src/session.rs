@@ -1,4 +1,7 @@
-//! Session tokens. Under Session consistency, a read without one may come from a stale replica.
+//! Remembers Cosmos DB's session tokens, which have nothing to do with fencing tokens.
+//!
+//! A session token names a position in a partition's log. A read that carries one is served only by
+//! a replica that has reached it. Under Session consistency, a read without one may be stale.
 
 use std::{
     collections::BTreeMap,
@@ -11,8 +14,8 @@ use tenure_dialects::record::DialectError;
 /// The most partitions to remember, which bounds the size of the header.
 const MAX_PARTITIONS: usize = 128;
 
-/// After this many consecutive reads that no replica could serve, the tokens are discarded: those
-/// of a container that was created again would be refused permanently.
+/// After this many consecutive reads that no replica could serve, the tokens are discarded. If the
+/// container was deleted and created again, the old tokens would be refused forever.
 const MAX_LAGGING_READS: u8 = 8;
 
 /// The newest session token that this client has received from each partition of its container.
@@ -21,6 +24,7 @@ pub(crate) struct Session(Mutex<State>);
 
 #[derive(Default)]
 struct State {
+    /// The newest token of each partition, parsed and as text, by the partition's number.
     tokens: BTreeMap<u64, (Progress, String)>,
     lagging_reads: u8,
 }
@@ -55,7 +59,8 @@ impl Session {
             if state.tokens.get(&partition).is_none_or(|(known, _)| *known < progress) {
                 state.tokens.insert(partition, (progress, token.to_owned()));
             }
-            // A split gives new partitions higher numbers, so the lowest is the likeliest gone.
+            // A split gives new partitions higher numbers, so the lowest most likely no longer
+            // exists.
             if state.tokens.len() > MAX_PARTITIONS {
                 state.tokens.pop_first();
             }

@@ -1,4 +1,4 @@
-//! Requests to the API server. Each is executed at most once.
+//! Sends requests to the API server. Each is executed at most once.
 
 use std::{fmt, sync::Arc};
 
@@ -22,6 +22,7 @@ pub(crate) struct Api {
     pub(crate) namespace: String,
     pub(crate) findings: Vec<Finding>,
     server: Uri,
+    /// Remembers the delay that a 503 has asked for, and reports it to the next request.
     statuses: Statuses,
     credentials: Credentials<Login>,
 }
@@ -69,6 +70,8 @@ impl Api {
         })
     }
 
+    /// Sends a request with the current credentials. After a denial, it asks whether the server is
+    /// ready, and if so sends the request once more.
     pub(crate) async fn send(
         &self,
         method: Method,
@@ -85,13 +88,14 @@ impl Api {
         let mut is_premature = false;
         if is_denial(&response) {
             // A server that is starting denies everything until it has read its Roles and service
-            // accounts. It would reject the same token for `/readyz`, which needs none.
+            // accounts, so ask `/readyz`. After a 401, ask without the token: the server would
+            // reject it again, and `/readyz` needs none.
             let login = self.credentials.latest();
             let ready = self.exchange(Method::GET, "/readyz", None, &login, response.status == 403);
             is_premature =
                 Box::pin(ready).await.is_ok_and(|ready| matches!(ready.status, 403 | 429 | 500..));
             if !is_premature {
-                // It may have become ready only after the denial.
+                // The server may have become ready only after the denial.
                 response = self.credentials.send(send, |_| false).await?;
             }
         }
@@ -99,6 +103,7 @@ impl Api {
         Ok(Answer { response, body, is_premature })
     }
 
+    /// Sends one HTTP request. The login's headers are added only if `with_token` is set.
     async fn exchange(
         &self,
         method: Method,

@@ -1,4 +1,5 @@
-//! Replaces a kubeconfig's certificates and key by plain PEM, before `kube` parses them. It blocks.
+//! Replaces a kubeconfig's certificates and key by plain PEM, before the `kube` crate parses them.
+//! These functions read files, and block.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kube_client::{
@@ -9,7 +10,7 @@ use secrecy::ExposeSecret as _;
 use tenure_store::{ConnectError, TlsFile};
 use tenure_support::tls::{self, Contents};
 
-/// Reads the CAs of the current context's cluster.
+/// Reads the CAs of the current context's cluster, and stores them in the kubeconfig as PEM.
 pub(crate) fn embed_ca(kubeconfig: &mut Kubeconfig) -> Result<(), ConnectError> {
     let Some(cluster) = current_cluster(kubeconfig) else { return Ok(()) };
     let data = &cluster.certificate_authority_data;
@@ -19,13 +20,14 @@ pub(crate) fn embed_ca(kubeconfig: &mut Kubeconfig) -> Result<(), ConnectError> 
         return Ok(());
     };
 
-    // `kube` accepts a CA that is indented or on one line.
+    // `kube` accepts a CA that is indented or on one line, so give each marker its own line.
     for marker in ["-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----"] {
         if let Ok(text) = str::from_utf8(&bytes) {
             bytes = text.replace(marker, &format!("\n{marker}\n")).into();
         }
     }
 
+    // A malformed CA is an error only if it would be used.
     let is_unused = cluster.insecure_skip_tls_verify == Some(true)
         || cluster.server.as_ref().is_some_and(|server| server.starts_with("http://"));
     let pem = Contents::new(name, bytes).ca_pem();
@@ -63,7 +65,8 @@ fn current_cluster(kubeconfig: &mut Kubeconfig) -> Option<&mut Cluster> {
     kubeconfig.clusters.iter_mut().find(|it| it.name == context.cluster)?.cluster.as_mut()
 }
 
-/// Returns the name for errors and the contents of a setting's Base64 `data`, or else of its file.
+/// Returns a setting's name for error messages, and its contents. They come from the Base64 `data`
+/// if there is any, and otherwise from the file at `path`.
 fn read(
     setting: &str,
     data: Option<&str>,

@@ -1,7 +1,7 @@
 //! Finds the cluster and the credentials, as `kubectl` does. These functions block.
 //!
 //! The files in `KUBECONFIG` that exist are merged, an empty setting counts as absent, and relative
-//! paths start at the kubeconfig's folder. A client keeps to the server that it connected with.
+//! paths start at the kubeconfig's folder. A client never switches to another server.
 
 use std::{env, path::PathBuf, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::{certificates, kubeconfig, name::is_label};
 
 const EXPECTED: &str = "kubernetes://NAMESPACE?kubeconfig=FILE&context=NAME";
 
-/// The settings in an address.
+/// The settings in an address, which say where the cluster's configuration comes from.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     /// `None` selects the context's namespace, or the pod's.
@@ -56,9 +56,9 @@ impl Source {
         })
     }
 
-    /// Reads the kubeconfig, or the pod's settings if there is none. A kubeconfig that is broken is
-    /// an error, because the pod may be in another cluster. Later calls keep to the first one's
-    /// context or service account.
+    /// Reads the kubeconfig, or the pod's settings if there is none. A broken kubeconfig is an
+    /// error and does not fall back to the pod, which may be in another cluster. Later calls use
+    /// the same context or service account as the first.
     pub(crate) fn load(&mut self) -> Result<Config, ConnectError> {
         let has_default = env::var_os("KUBECONFIG").is_some_and(|paths| !paths.is_empty())
             || kubeconfig::default_path().is_some_and(|path| path.exists());

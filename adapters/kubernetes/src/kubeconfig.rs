@@ -1,4 +1,5 @@
-//! Reads kubeconfigs by the rules of `kubectl`, where those of `kube` are stricter. It blocks.
+//! Reads kubeconfigs by the rules of `kubectl`, where those of the `kube` crate are stricter. These
+//! functions block.
 
 use std::{
     env, fs,
@@ -9,6 +10,7 @@ use kube_client::config::{Kubeconfig, KubeconfigError};
 use serde_json::Value;
 use serde_saphyr::options::DuplicateKeyPolicy;
 
+/// The settings whose values are paths.
 const FILES: [&str; 4] = ["certificate-authority", "client-certificate", "client-key", "tokenFile"];
 
 /// Merges the files in `KUBECONFIG` that exist, or reads the default file.
@@ -30,6 +32,8 @@ pub(crate) fn default_path() -> Option<PathBuf> {
     Some(env::home_dir()?.join(".kube/config"))
 }
 
+/// Reads one kubeconfig. It is converted to untyped JSON, normalised, and converted back. If that
+/// fails, the result of `kube`'s own strict parser is returned.
 pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let absolute = path::absolute(path).unwrap_or_else(|_| path.into());
     let folder = absolute.parent().unwrap_or(&absolute);
@@ -45,7 +49,7 @@ pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let entries = all.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for section in entries.filter_map(|entry| entry.get_mut(key)) {
             normalise(section, folder);
-            // `kube` requires it even in an unused context.
+            // `kube` requires the key `cluster` even in an unused context.
             if key == "context"
                 && let Some(context) = section.as_object_mut()
             {
@@ -56,7 +60,7 @@ pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     serde_json::from_value(all).or(strict)
 }
 
-/// Reads a file that `kube` has refused. Of a repeated key, the last counts.
+/// Reads a file that `kube` has refused. If a key is repeated, its last value counts.
 fn read_untyped(path: &Path) -> Option<Value> {
     if !path.is_file() {
         return None;
@@ -87,7 +91,8 @@ fn normalise(section: &mut Value, folder: &Path) {
         } else if FILES.contains(&key.as_str()) {
             *text = folder.join(&text).display().to_string();
         }
-        // An empty password still logs in a user name. An empty path has become the folder.
+        // Drop empty settings, including an empty path, which now equals `folder`. An empty
+        // password is kept, because it is a valid login together with a user name.
         key == "password" || (!text.is_empty() && Path::new(text) != folder)
     });
 }

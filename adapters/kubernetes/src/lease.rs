@@ -1,7 +1,8 @@
-//! A record as a Lease of `coordination.k8s.io/v1`.
+//! Converts between Tenure's records and Lease objects of `coordination.k8s.io/v1`.
 //!
-//! A lock is in the Lease's `spec`, as client-go's leader election keeps it. Everything else, and
-//! all of any other record, is a JSON document in one annotation.
+//! A *record* holds a lock, a fence, a leader's value or a holder's description. A lock's holder,
+//! TTL and token are in the Lease's `spec`, where client-go's leader election keeps them. The token
+//! is `leaseTransitions` plus one. All other data is a JSON document in one annotation.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ const ANNOTATION: &str = "tenure-record";
 /// Separates the host from the nonce in the `holderIdentity` of a Tenure client.
 const MARK: &str = "_tenure-";
 
-/// What client-go uses by default, for a holder that recorded no duration.
+/// The TTL in seconds of a holder that recorded none. It is client-go's default.
 const DEFAULT_SECONDS: u64 = 15;
 
 /// Returns the version of `lease`, with its write counter.
@@ -85,7 +86,8 @@ pub(crate) fn encode(
 
     let mut document = write.document();
     if let Key::Lock(lock) = write.key {
-        // Other programs change only the spec, so a copy of it would go stale.
+        // Leave the holder and token out of the document: other programs change only the spec, so a
+        // copy would go stale.
         document.record = Record::default();
         document.name = Some(lock).filter(|lock| *lock != name.as_bytes());
         update_spec(
@@ -104,6 +106,8 @@ pub(crate) fn encode(
     Some(lease)
 }
 
+/// Writes the token, holder and TTL of `record` to `spec`. Returns `None` if the token does not fit
+/// or `spec` is not an object.
 fn update_spec(spec: &mut Value, record: Record, host: &str, now: Timestamp) -> Option<()> {
     let spec = spec.as_object_mut()?;
     let transitions = i32::try_from(record.token.map_or(0, |token| token.get() - 1)).ok()?;
@@ -131,11 +135,13 @@ fn update_spec(spec: &mut Value, record: Record, host: &str, now: Timestamp) -> 
     Some(())
 }
 
+/// Returns Tenure's annotation, which is empty if the Lease has none.
 fn document(lease: &Value) -> &[u8] {
     lease["metadata"]["annotations"][ANNOTATION].as_str().unwrap_or_default().as_bytes()
 }
 
-/// Returns the server's time of the last change. `renewTime` is by a client's clock, and is never used.
+/// Returns the server's time of the last change. `renewTime` is not used for that, because it comes
+/// from a client's clock.
 fn last_written(lease: &Value) -> Option<&str> {
     let managers = lease["metadata"]["managedFields"].as_array()?.iter();
     // These times all have the same form, so they sort as text.

@@ -26,7 +26,7 @@ pub(crate) struct Login {
     /// The authorization and impersonation headers.
     pub(crate) headers: HeaderMap,
     pub(crate) tls: Option<Arc<ClientConfig>>,
-    /// The client certificate and the CAs in `tls`, which cannot be compared itself.
+    /// The client certificate and the CAs in `tls`. They are kept so that logins can be compared.
     certificates: Vec<Vec<u8>>,
 }
 
@@ -83,7 +83,8 @@ fn read_token_file(user: &mut AuthInfo) {
     }
 }
 
-/// Replaces the plugin by its result, unless the user has credentials that take precedence.
+/// Runs the user's `exec` plugin and stores its credentials in `user`, unless the user has others
+/// that take precedence. Returns how long the credentials are valid.
 fn run_plugin(user: &mut AuthInfo, occasion: Occasion) -> Result<Validity, StoreError> {
     let has_token =
         user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some();
@@ -98,7 +99,8 @@ fn run_plugin(user: &mut AuthInfo, occasion: Occasion) -> Result<Validity, Store
     }))
 }
 
-/// Runs an empty request through `kube`'s middleware, and returns its headers. It blocks.
+/// Returns the headers that `kube` would add to a request. It gets them by running an empty request
+/// through `kube`'s middleware to a service that echoes them. It blocks.
 fn headers(config: &Config) -> Result<HeaderMap, StoreError> {
     let impersonation = config.extra_headers_layer().map_err(kube_error)?;
     let echo = impersonation.layer(service_fn(|request: Request<String>| {

@@ -1,4 +1,4 @@
-//! Records as the Leases of one namespace.
+//! Reads and writes Tenure's records as the Lease objects of one namespace.
 
 use std::{
     collections::HashMap,
@@ -33,7 +33,8 @@ const MAX_CACHED: usize = 2_048;
 
 pub(crate) struct Namespace {
     pub(crate) api: Api,
-    /// Whether the server is known to stamp each renewal. Otherwise every Lease has an age of zero.
+    /// Whether the server is known to update a Lease's time in `managedFields` at each renewal. If
+    /// not, that time is ignored and every Lease has an age of zero.
     pub(crate) trusts_stamps: bool,
     /// The path of its Leases.
     path: String,
@@ -53,11 +54,13 @@ impl Namespace {
         Self { api, trusts_stamps: false, path, host, seen: Mutex::default() }
     }
 
-    /// Returns the time against which ages are measured, or an empty text if they must not be.
+    /// Returns the response's date, against which the ages of Leases are measured. It is empty if
+    /// the server's timestamps are not trusted.
     fn date<'r>(&self, response: &'r Response) -> &'r str {
         if self.trusts_stamps { response.header("date").unwrap_or_default() } else { "" }
     }
 
+    /// Reads and caches the Lease of `key`. Returns `None` if it does not exist.
     async fn get(&self, key: Key<'_>) -> Result<Option<Answer>, StoreError> {
         let name = &lease_name(key);
         let answer = self.api.send(Method::GET, &format!("{}/{name}", self.path), None).await?;
@@ -126,8 +129,8 @@ impl Backend for Namespace {
         let answer = self.api.send(method, &path, Some(&lease)).await?;
         match (answer.response.status, lease::version(&answer.body)) {
             (200 | 201, Some(version)) => {
-                // The probe repeats its write to see the server reject it. With the new version
-                // cached, `lease_at_version` would reject it here, and the server would not see it.
+                // The self-check's probe repeats its write to see the server reject it. With the
+                // new version cached, `lease_at_version` would reject it before it is sent.
                 if write.key != Key::Probe || write.expected.is_none() {
                     self.remember(&name, answer.body);
                 }
@@ -147,7 +150,8 @@ impl Backend for Namespace {
         let mut listed = Listed::default();
         let next = page["metadata"]["continue"].as_str().filter(|next| !next.is_empty());
         listed.next = next.map(Into::into);
-        // With 410, the cursor's snapshot is gone, and the response has one for current data.
+        // Status 410 means that the cursor has expired. Its response has a new cursor to go on
+        // with.
         if response.status != 200 && (response.status != 410 || next.is_none()) {
             return Err(self.api.error(&answer, true, None));
         }

@@ -11,12 +11,13 @@ use k8s_openapi::jiff::Timestamp;
 use kube_client::config::{AuthInfo, ExecConfig, ExecInteractiveMode};
 use serde_json::{Value, json};
 
-/// The plugin's standard output holds a secret, and is never quoted.
+/// The error for unusable output. It does not quote the output, which holds a secret.
 const MALFORMED: &str = "the plugin's output is malformed";
 
 /// When a plugin runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Occasion {
+    /// While the store connects, when the plugin may prompt the user.
     Connect,
     /// In the background, while the program may be reading its input.
     Refresh,
@@ -56,8 +57,8 @@ fn command(plugin: &ExecConfig, occasion: Occasion) -> Result<Command, String> {
         // Even without input, it may show a link at which to log in.
         command.stderr(Stdio::inherit());
     }
-    // The plugin gets only a terminal, and never in a refresh. A pipe or a file holds the program's
-    // own data.
+    // The plugin inherits standard input only if that is a terminal, and never in a refresh. Input
+    // from a pipe or a file is the program's own data.
     let is_interactive = may_prompt && occasion == Occasion::Connect && stdin().is_terminal();
     command.stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() });
     let mut spec = json!({ "interactive": is_interactive });

@@ -50,6 +50,8 @@ tenure_support::delegate_record_store!(KubernetesStore);
 /// As for [`KubernetesStore::connect`], or if the namespace cannot be created.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let namespace = Namespace::new(Api::new(url).await?);
+
+    // Only a missing namespace needs to be created. Any other result of the probe is final.
     match probe(&namespace).await {
         Err(error) if error.kind() == ErrorKind::NotInitialised => {}
         checked => return checked.map(drop),
@@ -58,7 +60,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     let body = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": metadata });
     let create = namespace.api.send(Method::POST, "/api/v1/namespaces", Some(&body));
     let answer = namespace.background(create).await.map_err(ConnectError::Unreachable)?;
-    // After 409, another client has just created it.
+    // Status 409 means that another client has just created the namespace.
     if !matches!(answer.response.status, 201 | 409) {
         return Err(ConnectError::Unreachable(namespace.api.error(&answer, false, None)));
     }

@@ -1,4 +1,5 @@
-//! What depends on the API server's version.
+//! Checks whether the API server is new enough to *stamp* each renewal, that is, to update the
+//! Lease's time in `managedFields`. The store derives a Lease's age from that time.
 
 use http::Method;
 use serde_json::Value;
@@ -26,7 +27,8 @@ pub(crate) async fn check_stamps(api: &Api) -> Result<(), Finding> {
     )))
 }
 
-/// Managed clusters report a minor version such as `24+`, and some builds only `gitVersion`.
+/// Returns the major and minor version in a response of `/version`. Managed clusters report a minor
+/// version such as `24+`, and some builds report only `gitVersion`.
 fn parse(body: &Value) -> Option<(u32, u32)> {
     let number = |text: &str| text.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok();
     let pair = |major, minor| number(major).zip(number(minor));

@@ -1,4 +1,6 @@
 //! Tests the store on a real API server, directly and through a proxy.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{
@@ -34,6 +36,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The shared cluster, and a separate kubeconfig for each test.
 struct Cluster {
+    /// The cluster's etcd and its API server, in that order.
     servers: Arc<[Server; 2]>,
     folder: TempDir,
 }
@@ -61,6 +64,7 @@ impl Cluster {
         format!("k8s://?kubeconfig={}", self.file("config").display())
     }
 
+    /// Returns an address that logs in with this bearer token.
     fn url_as(&self, token: &str) -> String {
         self.url(&k8s::cluster(self.port()), &format!("token: {token}"))
     }
@@ -77,12 +81,14 @@ impl Cluster {
         KubernetesStore::connect(&self.url_as(LOCKER)).await.unwrap()
     }
 
+    /// Reads the Lease object with this name directly from the API server.
     fn lease(&self, name: &str) -> Value {
         let body = k8s::request(self.port(), "GET", &format!("{LEASES}/{name}"), "").unwrap();
         serde_json::from_str(&body).unwrap()
     }
 
-    /// Returns a proxy that sees plain HTTP, and its `cluster` for a kubeconfig.
+    /// Starts a proxy that receives plain HTTP, and forwards it to the API server over TLS. Returns
+    /// it with the `cluster` entry of a kubeconfig that uses it.
     async fn proxy(&self) -> (Proxy, String) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let proxy = Proxy::start(listener.local_addr().unwrap().port()).await.unwrap();
@@ -117,9 +123,12 @@ async fn a_lock_is_a_lease_as_client_go_reads_it() {
     let term = Duration::from_millis(20_001);
     let request = RequestKind::Acquire { nonce: nonce(1), term, block: false };
     execute(&store, &lock, request).await.unwrap();
+
+    // The TTL is rounded up to whole seconds, and the holder's identity ends with the nonce.
     let spec = cluster.lease("layout")["spec"].take();
     assert_eq!((&spec["leaseDurationSeconds"], &spec["leaseTransitions"]), (&json!(21), &json!(0)));
     assert!(spec["holderIdentity"].as_str().unwrap().ends_with(&nonce(1).to_string()));
+
     // The first 19 characters are the time in whole seconds, which is all that client-go compares.
     let mut second = spec["renewTime"].as_str().unwrap()[..19].to_owned();
     for _ in 0..4 {
@@ -128,6 +137,8 @@ async fn a_lock_is_a_lease_as_client_go_reads_it() {
         assert!(next > second, "{next} after {second}");
         second = next;
     }
+
+    // A release empties the holder's identity, and the next grant counts one transition.
     execute(&store, &lock, release(1)).await.unwrap();
     assert_eq!(cluster.lease("layout")["spec"]["holderIdentity"], "");
     assert_eq!(execute(&cluster.store().await, &lock, acquire(2)).await.unwrap(), granted(2, 2));
@@ -142,6 +153,8 @@ async fn another_programs_lease_is_respected_shown_and_kept() {
         spec: {holderIdentity: pod-7, leaseDurationSeconds: 3600, leaseTransitions: 41, \
         renewTime: '2001-01-01T00:00:00.000000Z'}";
     k8s::request(cluster.port(), "POST", LEASES, lease).unwrap();
+
+    // The other program's Lease is busy. Its token is its 41 transitions plus one.
     let store = cluster.store().await;
     let busy = execute(&store, &lock, acquire(1)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(42))), "{busy:?}");
@@ -150,6 +163,8 @@ async fn another_programs_lease_is_respected_shown_and_kept() {
     let listed = sql::list_all(&store, b"foreign").await;
     assert_eq!(listed[0].grants[0].holder.as_deref(), Some("pod-7"));
     assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap().unwrap().value, b"pod-7");
+
+    // After a break, Tenure gets the next token.
     assert_ne!(admin.break_lock(&lock, token(42)).await.unwrap(), BreakOutcome::NotHeld);
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 43));
     let metadata = cluster.lease("foreign")["metadata"].take();

@@ -1,4 +1,5 @@
-//! Kubeconfigs as people and tools write them. It sets `KUBECONFIG`, so this program has only one test.
+//! Tests that the store accepts kubeconfigs as people and tools write them. The test sets
+//! `KUBECONFIG`, so it is the only one in this program.
 #![cfg(unix)]
 
 use std::{env, fs, os::unix::fs::PermissionsExt as _};
@@ -18,8 +19,11 @@ fn what_kubectl_accepts_works() {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let connect = |url| runtime.block_on(KubernetesStore::connect(url));
+
+    // While none of the listed files exists, the error names them.
     assert!(connect("k8s://").unwrap_err().to_string().contains("/missing"));
 
+    // The file `blank` has a repeated key, empty values and entries that are never used.
     let servers = k8s::start().unwrap();
     let unused = "contexts: [{name: a, context: {}}]\nusers: [{name: a, user: {exec: {interactiveMode: ''}}}]";
     fs::write(
@@ -30,12 +34,16 @@ fn what_kubectl_accepts_works() {
     fs::write(file("token"), format!("{LOCKER}\r\n")).unwrap();
     fs::write(file("login"), format!("#!/bin/sh\necho 'status: {{token: {LOCKER}}}'\n")).unwrap();
     fs::set_permissions(file("login"), fs::Permissions::from_mode(0o700)).unwrap();
+
+    // The certificate's Base64 text has a line break, as some tools write it.
     let mut ca = STANDARD.encode(fs::read(servers[1].folder().join("apiserver.crt")).unwrap());
     ca.insert_str(76, "\\n");
     let cluster = format!(
         "server: 'https://127.0.0.1:{}', certificate-authority-data: \"{ca}\", tls-server-name: ''",
         servers[1].port()
     );
+
+    // Each of these users can log in, despite empty or repeated keys and relative paths.
     for user in [
         "tokenFile: token, token: ''",
         "tokenFile: other, tokenFile: token",
@@ -45,6 +53,8 @@ fn what_kubectl_accepts_works() {
         connect("k8s://").unwrap();
         connect("k8s://?kubeconfig=~/config").unwrap();
     }
+
+    // An empty namespace means `default`, where this user has no access.
     let config = fs::read_to_string(file("config")).unwrap();
     fs::write(file("config"), config.replace("namespace: locks", "namespace: ''")).unwrap();
     let denied = connect("k8s://").unwrap_err().to_string();

@@ -1,3 +1,5 @@
+//! Parses a MySQL URL into the client library's options.
+
 mod option_files;
 
 use std::{env, fmt, time::Duration};
@@ -25,11 +27,11 @@ pub(crate) struct Address {
     tls: Option<Rotating<SslOpts>>,
     scheme: Scheme,
     pub(crate) connect_timeout: Duration,
-    /// `ssl-mode=preferred`.
+    /// Whether a connection may fall back to plain text (`ssl-mode=preferred`).
     tls_is_optional: bool,
     /// The login that the URL gives, if the environment or an option file has added to it.
     own_login: Option<OwnLogin>,
-    /// Present if the URL has no password.
+    /// The `mysql` client's option files. They are used only if the URL has no password.
     option_files: Option<OptionFiles>,
 }
 
@@ -64,6 +66,7 @@ impl Address {
             _ => return Err(invalid(UrlError::Scheme)),
         };
 
+        // Take the URL's options, and refuse any others.
         let mode = url.options().take("ssl-mode");
         let files = TlsFiles::take(url.options(), ["ssl-ca", "ssl-cert", "ssl-key"]);
         let socket =
@@ -89,6 +92,7 @@ impl Address {
             ));
         }
 
+        // Decide on TLS, which a Unix socket does not use.
         let tls_is_optional = mode.as_deref() == Some("preferred") && files.first_given().is_none();
         let mut tls = tls(mode.as_deref(), &files)?;
         if tls_is_optional && socket.is_some() {
@@ -105,6 +109,7 @@ impl Address {
             install_default_provider();
         }
 
+        // Complete the login, and build the client library's options.
         let (user, password) = login(&url, password_file, env)?;
         let own_user = url.user().map(str::to_owned);
         let is_completed =

@@ -19,10 +19,12 @@ use crate::{
     error::{connect_error, describe, server_error},
 };
 
+// The *silence limit* is how long the server keeps the session of a client that sends nothing. The
+// dialect's value must equal the shared default.
 const _: () = assert!(SILENCE.as_secs() == silence::DEFAULT_LIMIT.as_secs());
 
-/// The seconds after which MariaDB's TCP keepalive gives up, with Linux's defaults for what is not
-/// set. A session cannot change these variables. MySQL lacks them, and returns 0.
+/// Selects the seconds after which MariaDB's TCP keepalive gives up, with Linux's defaults for what
+/// is not set. A session cannot change these variables. MySQL lacks them, and returns 0.
 const KEEPALIVE_LIMIT: &str = "\
 SELECT 0 /*M!100303 + IF(@@tcp_keepalive_time, @@tcp_keepalive_time, 7200)
     + IF(@@tcp_keepalive_interval, @@tcp_keepalive_interval, 75)
@@ -50,10 +52,12 @@ impl Connection {
         Ok(Self { conn, address, with_parameter: None, keepalive_limit: None })
     }
 
-    /// Reads the value for [`Client::fixed_silence_limit`], and takes the marker locks. Those only
-    /// help other clients, so a server that refuses them is still usable.
+    /// Reads the value for [`Client::fixed_silence_limit`], and takes the marker locks of
+    /// [`ANNOUNCE`]. Those only inform other clients, so a server that refuses them is still
+    /// usable.
     ///
-    /// The query `also` shares the round trip. Its rows are returned if it succeeded.
+    /// The extra query `also` is sent in the same round trip. Its rows are returned if it
+    /// succeeded.
     pub(crate) async fn set_up_for_locks(
         &mut self,
         also: Option<&str>,
@@ -94,7 +98,7 @@ impl Channel for Connection {
 }
 
 impl Client for Connection {
-    /// A read-only server's errors; see the dialect for 1048.
+    /// The error numbers of a read-only server. The dialect's list of errors explains 1048.
     const NOT_PRIMARY: &[u32] = &[1290, 1836, 1048];
 
     async fn ping(&mut self) -> bool {
@@ -105,8 +109,9 @@ impl Client for Connection {
         self.keepalive_limit
     }
 
-    /// The client library's `disconnect` does nothing in the middle of a statement. But it shuts the
-    /// socket down after any error of its own, such as a missing parameter, for which it sends nothing.
+    /// Closes the socket by provoking an error in the client library. Its `disconnect` does nothing
+    /// in the middle of a statement. But it shuts the socket down after any error of its own, such
+    /// as a missing parameter, for which it sends nothing.
     async fn shut_down(&mut self) {
         if let Some(statement) = &self.with_parameter {
             let _ = self.conn.exec_drop(statement, ()).await;

@@ -4,14 +4,15 @@
 //! one name in two databases exclude each other, and still get tokens that go back.
 //!
 //! The search finds only counters that existed when the acquire began, were not pruned, and that
-//! the user can read. Any other is noticed only while a Tenure client of its database holds the
-//! lock. The self-check warns of a second counter table.
+//! the user can read. Any other counter is noticed only while a Tenure client of its database holds
+//! the lock. The self-check warns of a second counter table.
 
 use tenure_core::Failure;
 use tenure_dialects::sql::Key;
 use tenure_store::StoreError;
 use tenure_support::sql::{Channel, Datum, Response, Rows, ServerError};
 
+/// Selects each database that has a counter table, and whether it is the connection's own.
 pub(crate) const LIST: &str = "\
 SELECT TABLE_SCHEMA, CAST(TABLE_SCHEMA AS BINARY) = CAST(DATABASE() AS BINARY)
         OR (@@lower_case_table_names > 0 AND LOWER(TABLE_SCHEMA) = LOWER(DATABASE()))

@@ -51,6 +51,7 @@ pub(crate) struct Database {
     pub(crate) pool: SessionPool<Target>,
 }
 
+/// The server to connect to, and the kind of lock whose tables are used there.
 pub(crate) struct Target {
     pub(crate) address: Address,
     kind: Kind,
@@ -61,6 +62,7 @@ impl Database {
         Self { pool: SessionPool::new(Target { address, kind }, first) }
     }
 
+    /// Creates the row of the floor, the minimum for the tokens of locks that have no row.
     async fn create_floor(&self) -> Result<(), ConnectError> {
         let Target { address, kind } = self.pool.connector();
         let (mut connection, _) = open_checked(address, Tenancy::Term, &[]).await?;
@@ -124,6 +126,9 @@ impl Tables for Database {
         let kind = self.pool.connector().kind;
         let attempt = || self.pool.run(prune::start(kind, after), None);
         let mut batch = attempt().await?;
+
+        // `None` means that the floor could not be raised, usually because its row does not exist
+        // yet.
         if batch.is_none() {
             self.create_floor().await.map_err(|error| reconnect_error(self, error))?;
             batch = attempt().await?;

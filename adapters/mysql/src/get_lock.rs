@@ -1,3 +1,5 @@
+//! The store that uses `GET_LOCK`, whose locks last as long as their connection.
+
 use std::{collections::HashSet, time::Duration};
 
 use tenure_core::{Nonce, Reply, RequestKind};
@@ -28,7 +30,7 @@ use crate::{
     database::{Database, open_checked},
 };
 
-/// How many checked locks a connection remembers.
+/// How many locks a connection remembers as having no counter in another database.
 const CHECKED_MAX: usize = 4096;
 
 /// `GET_LOCK` locks with fencing tokens. Clones are cheap.
@@ -66,7 +68,8 @@ impl MySqlGetLockStore {
         };
         let (locks, (guarantees, scope)) =
             connecting::within(&address, address.connect_timeout, connecting).await?;
-        // On a slow link, the first fence check or status would not have time to connect.
+        // On a slow link, open the pool's first connection now. Otherwise the first fence check or
+        // status request would time out while it connects.
         let mut first = None;
         if started.elapsed() > timeouts::DEFAULT / 2 {
             let opening = open_checked(&address, Tenancy::Term, &[]);
@@ -78,7 +81,8 @@ impl MySqlGetLockStore {
     }
 }
 
-/// Returns the guarantees and the scope, both with the other counters on the server.
+/// Returns the guarantees and the description of the scope. Both mention any other database on the
+/// server that has token counters.
 async fn describe(
     address: &Address,
     session: &Session,

@@ -33,6 +33,7 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     .await
 }
 
+/// Fails if this database has no counter table yet, and another one on the server is in use.
 async fn refuse_second_counter(connection: &mut Connection) -> Result<(), ConnectError> {
     let counters = Counters::list(connection).await.map_err(ConnectError::Unreachable)?;
     if counters.own {

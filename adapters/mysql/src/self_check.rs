@@ -1,3 +1,6 @@
+//! The self-check: it reads the server's settings, refuses an unsafe server, and derives the
+//! guarantees of any other.
+
 use mysql_async::{Conn, Error, Row, prelude::Queryable as _};
 use tenure_core::Failure;
 use tenure_dialects::mysql::{
@@ -12,9 +15,10 @@ use crate::{
     error::server_error,
 };
 
-/// Applies Tenure's session settings, and asks the server for its own.
+/// Applies Tenure's session settings, and reads the server's settings.
 ///
-/// The usual queries share the first round trip. Any that it leaves unanswered is sent by itself.
+/// The queries that are nearly always needed share the first round trip. Any other query, and any
+/// that this round trip leaves unanswered, is sent by itself.
 pub(crate) async fn set_up_and_gather(connection: &mut Conn) -> Result<Settings, Error> {
     let is_likely_mariadb = connection.server_version().0 >= 10;
     let sources = if is_likely_mariadb { Query::AllSources } else { Query::Sources };
@@ -27,6 +31,7 @@ pub(crate) async fn set_up_and_gather(connection: &mut Conn) -> Result<Settings,
         results.clear();
     }
 
+    // Feed each needed query's rows to `settings`, from the first round trip if it has them.
     let mut results = usual.into_iter().zip(results).peekable();
     let mut settings = Settings::default();
     settings.set_handshake_id(connection.id());
@@ -95,22 +100,27 @@ mod tests {
     struct Facts {
         variables: Vec<(String, String)>,
         version: String,
+        /// Whether a proxy makes the handshake's connection ID differ from the server's.
         proxied: bool,
+        /// How many of Tenure's tables do not use InnoDB.
         other_engines: i64,
         sees_processes: bool,
+        /// How many replicas are reading the binary log.
         log_readers: u64,
         /// `None` if the user lacks the privilege to query this.
         replica: Option<bool>,
     }
 
+    /// Turns `facts` into the replies to the self-check's queries, and assesses them.
     fn assess(facts: &Facts, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
+        const CONNECTION_ID: u32 = 7;
         let mut settings = Settings::default();
-        settings.set_handshake_id(7 + u32::from(facts.proxied));
+        settings.set_handshake_id(CONNECTION_ID + u32::from(facts.proxied));
         let version = ("version".to_owned(), facts.version.clone());
         for (name, value) in facts.variables.iter().chain([&version]) {
             settings.row(Query::Variables, &[name, value].map(|text| Cell::Text(text.as_bytes())));
         }
-        let connection = [7, facts.sees_processes.into(), facts.other_engines];
+        let connection = [CONNECTION_ID.into(), facts.sees_processes.into(), facts.other_engines];
         settings.row(Query::Connection, &connection.map(Cell::Integer));
         for query in [Query::AllSources, Query::Sources] {
             match facts.replica {
@@ -130,6 +140,7 @@ mod tests {
         with(&[])
     }
 
+    /// Returns the facts of a good server, with these variables changed.
     fn with(changes: &[(&str, &str)]) -> Facts {
         let usual = [("read_only", "OFF"), ("innodb_flush_log_at_trx_commit", "1")];
         let usual = usual.iter().chain([&("log_bin", "OFF"), &("sync_binlog", "0")]);

@@ -1,4 +1,7 @@
-//! Runs operations on a lease's reader list.
+//! Runs operations on the list of readers in a lock's row.
+//!
+//! Each round reads the row, decides on the client, and writes on condition that the decision still
+//! holds. If another client's write came first, the round is repeated.
 
 use std::time::Duration;
 
@@ -28,6 +31,8 @@ pub(crate) async fn execute(
             Some(write) => database.pool.rows(write, time_left).await?.concat().pop(),
             None => None,
         };
+
+        // The write reports the reader's token, or nothing if its condition failed.
         let token = written.and_then(|id| Token::new(id.cell().integer()?.cast_unsigned()));
         if let Some(reply) = decision.reply(token) {
             return Ok((reply, decision.removed));

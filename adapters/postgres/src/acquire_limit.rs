@@ -1,4 +1,4 @@
-//! Admission control for the acquires that cannot be batched.
+//! Limits how many acquires are in flight at once, for the kinds that cannot be batched.
 
 use std::fmt::Display;
 
@@ -11,7 +11,7 @@ use tokio::{
 
 use crate::errors::overloaded;
 
-/// The share of its timeout for which a request may wait. The rest is for the reply.
+/// The share of its timeout for which a request may wait to be sent. The rest is for the reply.
 const WAITING_SHARE: f32 = 0.75;
 
 /// Limits how many acquires are in flight.
@@ -33,6 +33,7 @@ impl AcquireLimit {
             return Ok(permit);
         }
 
+        // Tell the caller while its request is held back here, and when it is let through.
         call.notices.admission().hold_back();
         let limit = call.time_left.unwrap_or(timeouts::DEFAULT).mul_f32(WAITING_SHARE);
         let Ok(Ok(permit)) = timeout(limit, self.0.acquire()).await else {

@@ -1,3 +1,5 @@
+//! Parses a PostgreSQL URL into the client library's settings, following libpq's rules.
+
 mod pgpass;
 
 use std::{
@@ -57,7 +59,7 @@ pub(crate) struct Address {
     passwords: Vec<Rotating<Option<Vec<u8>>>>,
     /// The index of the host that answered last.
     answered: Arc<AtomicUsize>,
-    /// Whether it leads to Pgpool-II, once one of the store's connections has asked.
+    /// Whether the address leads to Pgpool-II. It is set once a connection has asked.
     pub(crate) is_pgpool: Arc<OnceCell<bool>>,
     pub(crate) tls: Tls,
     /// The timeout for each host's DNS lookup and login, as in libpq.
@@ -86,6 +88,7 @@ impl Address {
             _ => return Err(malformed(UrlError::Scheme)),
         };
 
+        // Collect the hosts and their ports.
         let mut names: Vec<_> = url.hosts().iter().map(|host| host.name().to_owned()).collect();
         names.extend(url.options().take_all("host"));
         if names.is_empty() {
@@ -105,6 +108,7 @@ impl Address {
         }
         let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
 
+        // Build the settings that all hosts share, with and without the `hostaddr` list.
         let connect_timeout = connecting::take_timeout(url.options())?;
         let mut without_ips = url.clone();
         without_ips.options().take_all("hostaddr");
@@ -113,6 +117,7 @@ impl Address {
         let mut common = common_config(&mut url, &tls_env)?;
         common.ssl_mode(mode);
 
+        // The password comes from the URL, from `PGPASSWORD`, or else from the password file.
         let password = url.options().take("password").map(String::into_bytes).or(password);
         let password = password.filter(|password| !password.is_empty());
         let password = password.or_else(|| env("PGPASSWORD").map(String::into_bytes));
@@ -128,6 +133,7 @@ impl Address {
         ))?;
         environment::refuse_redirection(&common, has_ports && !ports.is_empty(), env)?;
 
+        // Build one configuration with all hosts, and one for each single host.
         let port = |index: usize| ports.get(index).or_else(|| ports.first()).copied();
         let with_hosts = |base: &Config, indices: Range<usize>| {
             let mut config = base.clone();

@@ -15,15 +15,16 @@ use tokio_postgres::{
     tls::{ChannelBinding, TlsConnect, TlsStream},
 };
 
+/// Returns the process ID that `client` was given at login. Nothing is sent to the server.
 pub(crate) async fn announced_pid(client: &Client) -> Option<i32> {
     let mut request = Vec::new();
     client.cancel_token().cancel_query_raw(Recorder(&mut request), Plain).await.ok()?;
-    // The request ends with the process ID and a key.
+    // The request ends with the process ID and a secret key, of 4 bytes each.
     let &[a, b, c, d, ..] = request.last_chunk::<8>()?;
     Some(i32::from_be_bytes([a, b, c, d]))
 }
 
-/// Records what is written, and agrees to TLS.
+/// A fake socket that records what is written. It answers `S`, as a server that agrees to TLS does.
 struct Recorder<'a>(&'a mut Vec<u8>);
 
 /// A TLS handshake that does nothing.

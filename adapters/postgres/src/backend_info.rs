@@ -1,4 +1,5 @@
-//! What a backend knows about its connection, which reveals poolers and proxies.
+//! Reads how the *backend*, the server process of a session, sees its connection. A difference from
+//! the client's view reveals a pooler or a proxy.
 
 use std::net::IpAddr;
 
@@ -11,9 +12,9 @@ use crate::session::Session;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BackendInfo {
     pub(crate) pid: Option<i32>,
-    /// Whether both ends of its socket differ from the client's. Address translation usually
-    /// changes only one. Pgpool-II often announces the backend's own process ID, and then only this
-    /// reveals it.
+    /// Whether both ends of the backend's socket differ from those of the client's. Network address
+    /// translation usually changes only one. Pgpool-II often announces the backend's own process
+    /// ID, and then only this flag reveals it.
     pub(crate) is_proxied: bool,
 }
 

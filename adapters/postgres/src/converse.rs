@@ -1,3 +1,8 @@
+//! Runs the operations of the PostgreSQL *dialect*, the code in `tenure-dialects` that does no I/O.
+//!
+//! An operation is a `Conversation`: it names a statement to send, is given the answer, and then
+//! names the next statement or its result.
+
 use tenure_dialects::sql::{Answer, Conversation, DialectError, Statement, Step};
 use tenure_store::{ErrorKind, StoreError};
 use tokio_postgres::{Client, Error, Row};
@@ -15,7 +20,7 @@ pub(crate) trait Channel: Sync {
         statement: &Statement<'_>,
     ) -> impl Future<Output = Result<Vec<Row>, Error>> + Send;
 
-    /// Records that a reply cannot belong to its statement.
+    /// Records that a reply was malformed, so it may belong to another statement.
     fn note_garbled(&self) {}
 }
 

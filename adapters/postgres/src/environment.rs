@@ -6,6 +6,7 @@ use tokio_postgres::Config;
 /// Looks up a variable. An empty one counts as unset.
 pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// Looks up a variable in this process's environment.
 pub(crate) fn of_process(name: &str) -> Option<String> {
     let value = std::env::var_os(name).filter(|value| !value.is_empty())?;
     Some(value.to_string_lossy().into_owned())

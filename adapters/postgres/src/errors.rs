@@ -45,7 +45,9 @@ impl Origin for Address {
 
 /// An error that its SQLSTATE does not explain. PgBouncer uses 08P01 for all of its own.
 struct Known {
+    /// The SQLSTATE.
     state: &'static str,
+    /// A part of the server's message. An empty text matches any message.
     text: &'static str,
     failure: Failure,
     kind: ErrorKind,
@@ -93,7 +95,8 @@ pub(crate) fn not_connected(address: &Address, error: &Error) -> StoreError {
     if let Some(known) = AT_LOGIN.iter().find(matches) {
         return quote(address, reply, known.failure, known.kind, known.remedy);
     }
-    // A statement's error is not fatal, so these come from the settings that were sent at login.
+    // An ordinary statement's error is never fatal. So a fatal syntax error (42), invalid value
+    // (22) or unchangeable parameter (55P02) comes from the settings that were sent at login.
     if reply.parsed_severity() == Some(Severity::Fatal)
         && ["42", "22", "55P02"].iter().any(|class| reply.code().code().starts_with(class))
     {

@@ -4,7 +4,7 @@
 //!
 //! A new holder calls [`install_for`] before its first read, and [`admit_for`] in each transaction
 //! that writes. The fence's row stays locked until the transaction ends, so no newer holder can be
-//! installed between the check and the commit (S17).
+//! installed between the check and the commit. This makes the check atomic with the write (S17).
 //!
 //! The holder of a shared lock calls [`install_read`] and [`admit_read`] instead.
 //!

@@ -1,4 +1,5 @@
-//! Finds the host of an address that accepts a login.
+//! Finds the host of an address that accepts a login. A host is *silent* if it has neither accepted
+//! nor failed.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
@@ -20,16 +21,19 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Connects to the first host that accepts.
 pub(crate) async fn connect(address: &Address) -> Result<Login, StoreError> {
-    // It ends before the caller's timeout, which could not name the silent hosts.
+    // Stop just before the caller's timeout, whose error could not name the silent hosts.
     let deadline = Instant::now() + connecting::just_within(address.total_timeout());
     let search =
         Search { address, tls: address.tls.connector(), deadline, errors: Mutex::default() };
+
+    // Try all hosts, and meanwhile keep retrying those that have failed.
     let all = Box::pin(search.race(|_| true));
     let again = Box::pin(search.retry_failed());
     if let Some(login) = select(all, again).await.factor_first().0 {
         return Ok(login);
     }
 
+    // If a host was of the wrong kind, such as a standby, pause so that retries do not spin.
     if locked(&search.errors).values().any(|error| matches!(error, LoginError::WrongKind { .. })) {
         let _ = timeout_at(deadline, sleep(RETRY_PAUSE)).await;
     }
@@ -38,6 +42,7 @@ pub(crate) async fn connect(address: &Address) -> Result<Login, StoreError> {
     Err(of_all_hosts(&errors))
 }
 
+/// The state of one search for a host.
 struct Search<'a> {
     address: &'a Address,
     tls: MakeRustlsConnect,
@@ -58,6 +63,7 @@ impl Search<'_> {
         race_connect(attempts, CONNECT_STAGGER).await.ok()
     }
 
+    /// Logs in to one host. Records its error, unless it timed out.
     async fn attempt(&self, index: usize, host: &Config) -> Result<Login, ()> {
         let deadline = self.deadline.min(Instant::now() + self.address.connect_timeout);
         match timeout_at(deadline, log_in(host, &self.tls)).await {
@@ -104,6 +110,7 @@ impl Search<'_> {
         }
     }
 
+    /// Returns a host's latest error, or a timeout if the host is silent.
     fn error_of(&self, index: usize, host: &Config) -> StoreError {
         let host = self.address.shown_as(host);
         let limit = self.address.connect_timeout;
@@ -127,7 +134,7 @@ fn of_all_hosts(errors: &[StoreError]) -> StoreError {
     else {
         return StoreError::not_sent("the address has no host");
     };
-    // A host that is down may accept the login later.
+    // If the hosts failed in different ways, report a failure that can be retried.
     let unanimous = errors.iter().all(|other| other.failure() == error.failure());
     let failure = if unanimous { error.failure() } else { Failure::NotSent };
     let all = StoreError::new(failure, text).with_kind(error.kind());

@@ -48,7 +48,7 @@ pub(crate) struct Server {
 pub(crate) enum LoginError {
     Unreachable(io::Error),
     Failed(Error),
-    /// `target_session_attrs` asks for the other kind.
+    /// The host is read-only and `target_session_attrs` asks for a writable one, or the reverse.
     WrongKind {
         read_only: bool,
     },
@@ -71,6 +71,8 @@ pub(crate) async fn log_in(host: &Config, tls: &MakeRustlsConnect) -> Result<Log
     let best_error = Mutex::new(None);
     let answered = Notify::new();
     let staggers = CONNECT_STAGGER * u32::try_from(peers.len()).unwrap_or(1);
+
+    // Each attempt records its error. A server's answer replaces an error of the network.
     let attempt = |peer| async {
         Server { host: host.clone(), peer }.log_in(tls.clone()).await.map_err(|error| {
             if matches!(error, LoginError::Unreachable(_)) {
@@ -83,7 +85,8 @@ pub(crate) async fn log_in(host: &Config, tls: &MakeRustlsConnect) -> Result<Log
     };
     let attempts: Vec<_> = peers.into_iter().map(attempt).collect();
 
-    // A silent address must not hide another one's answer, such as a refused password.
+    // Once one address has answered with an error, such as a refused password, wait only a limited
+    // time for the others. A silent address must not hide that answer.
     let others_are_silent = pin!(async {
         answered.notified().await;
         sleep(started.elapsed() + staggers).await;
@@ -128,6 +131,7 @@ impl Server {
     }
 }
 
+/// Asks whether the server is read-only. It polls `connection` itself, because no task does yet.
 async fn is_read_only(client: &Client, connection: &mut Connection) -> Result<bool, LoginError> {
     // `random()` avoids a proxy's cache.
     let text = format!("{ON_PRIMARY}SELECT current_setting('transaction_read_only'), random()");

@@ -1,4 +1,5 @@
-//! What a connection's notices say about its commits.
+//! Detects *unreplicated commits* from a connection's notices. If a commit's wait for the
+//! synchronous standby is cancelled, PostgreSQL reports success and sends only a warning.
 
 use std::sync::Mutex;
 
@@ -16,6 +17,7 @@ pub(crate) struct NoticeLog(Mutex<Received>);
 /// The state of a [`NoticeLog`] at one moment. The default is that of a new connection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Received {
+    /// Whether any notice has arrived that names the server's routine that sent it.
     any: bool,
     unreplicated_commits: u64,
     last_error: Option<ErrorReply>,
@@ -41,7 +43,7 @@ impl NoticeLog {
 }
 
 impl Received {
-    /// Returns whether a notice has arrived with the field that identifies it.
+    /// Returns whether any notice has named its routine, by which the warning is recognised.
     pub(crate) const fn any(self) -> bool {
         self.any
     }

@@ -17,8 +17,9 @@ pub(crate) async fn is_pgpool(session: &Session) -> Result<bool, Error> {
     session.address().is_pgpool.get_or_try_init(ask).await.copied()
 }
 
-/// Returns whether Pgpool-II, which never shares a backend, is the only pooler before the backend `pid`.
-/// It announces the ID of one of its backends, and any other pooler would announce an unknown one.
+/// Returns whether Pgpool-II, which never shares a backend, is the only pooler between the client
+/// and the backend `pid`. Pgpool-II announces the process ID of one of its backends at login, and
+/// any other pooler would announce an unknown one.
 pub(crate) async fn is_only_pooler(session: &Session, pid: Option<i32>) -> Result<bool, Error> {
     let rows = match session.client().simple_query("SHOW pool_pools").await {
         // The address leads to another pooler by now.
@@ -33,7 +34,8 @@ pub(crate) async fn is_only_pooler(session: &Session, pid: Option<i32>) -> Resul
     Ok(pids.into_iter().all(|pid| backends.clone().any(|backend| Some(backend) == pid)))
 }
 
-/// Tells an error about the statement from a lost connection, a lack of resources or a shutdown.
+/// Returns whether the server refused the statement itself. Classes 08, 53 and 57 instead mean a
+/// lost connection, a lack of resources and a shutdown.
 fn is_refusal(state: &SqlState) -> bool {
     !matches!(state.code().get(..2), Some("08" | "53" | "57"))
 }

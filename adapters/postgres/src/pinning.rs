@@ -1,4 +1,4 @@
-//! Proves that a connection keeps one backend to itself.
+//! Proves that a session is *pinned*: that it keeps one backend, a server process, to itself.
 //!
 //! Seeing the same backend twice proves nothing, because a pooler may reuse it by chance.
 
@@ -14,8 +14,8 @@ use tokio_postgres::{Error, SimpleQueryMessage};
 
 use crate::{announced_pid::announced_pid, errors::not_connected, pgpool, session::Session};
 
-/// The channel is named after the backend, so a shared backend is left with at most one. The `DO`
-/// block hides the command from poolers that emulate `LISTEN`.
+/// Listens on a channel that is named after the backend, so a shared backend is left with at most
+/// one such channel. The `DO` block hides the command from poolers that emulate `LISTEN`.
 const LISTEN: &str =
     "DO $$ BEGIN EXECUTE format('LISTEN %I', 'tenure_v1_probe_' || pg_backend_pid()); END $$";
 
@@ -44,6 +44,7 @@ pub(crate) async fn has_pooler(session: &Session, pid: Option<i32>) -> bool {
     pid != announced_pid(session.client()).await
 }
 
+/// Returns whether `session` is pinned. With a `limit`, a slow or failed probe counts as unpinned.
 async fn prove(
     session: &Session,
     pid: Option<i32>,
@@ -69,15 +70,20 @@ async fn prove(
     }
 }
 
+/// Returns whether the idle `session` receives a notification that `sender` sends to its backend.
 async fn hears_while_idle(
     session: &Session,
     sender: &Session,
     pid: Option<i32>,
 ) -> Result<bool, Error> {
     let Some(number) = pid else { return Ok(false) };
+
+    // If both sessions reach the same backend, it is shared.
     if backend(sender).await? == pid {
         return Ok(false);
     }
+
+    // Send a random payload up to three times, and wait longer each time.
     session.client().batch_execute(LISTEN).await?;
     let mut pinned = false;
     for wait in [20, 200, 2000].map(Duration::from_millis) {
@@ -88,7 +94,8 @@ async fn hears_while_idle(
         sender.client().batch_execute(&notify).await?;
         let arrived = timeout(wait, heard.wait_for(|heard| *heard == payload));
         pinned = arrived.await.is_ok_and(|heard| heard.is_ok());
-        // A pinned session that was merely slow has the notification after these two statements.
+        // Try again only if the session may be pinned and was merely slow: it still has its backend
+        // in two more statements, and the notification has arrived by then.
         if pinned
             || backend(session).await? != pid
             || backend(session).await? != pid

@@ -1,17 +1,18 @@
-//! Where a client's locks and token counter are.
+//! Finds the database and the schemas that hold a client's locks and token counter.
 
 use tenure_store::{StoreError, TicketScope};
 use tokio_postgres::{Error, Row};
 
 use crate::{address::Address, errors::not_connected, session::Session};
 
+/// Selects the fields of [`Scope`], in their order.
 pub(crate) const QUERY: &str = "\
 SELECT current_database()::text, current_schema()::text,
     (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('tenure_v1_lease')),
     ARRAY(SELECT nspname::text FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
         WHERE relname = 'tenure_v1_token' AND relkind = 'S' AND relpersistence <> 't' ORDER BY 1)";
 
-/// Names as the server resolved them.
+/// The names of the database and its schemas, as the server resolved them.
 #[derive(Debug)]
 pub(crate) struct Scope {
     pub(crate) database: String,
@@ -54,11 +55,13 @@ impl Scope {
         format!("token counter{plural} in schema{plural} {}", printable(&self.counters.join(", ")))
     }
 
+    /// Describes the scope of leases, which is a schema.
     pub(crate) fn of_leases(&self, address: &Address) -> String {
         let schema = printable(self.schema.as_deref().unwrap_or_default());
         format!("schema {schema} of database {} at {address}", printable(&self.database))
     }
 
+    /// Returns the scope in which the ticket of a transferred lease is valid.
     pub(crate) fn of_tickets(&self, address: &Address) -> TicketScope {
         TicketScope {
             kind: "postgres",
@@ -68,6 +71,7 @@ impl Scope {
         }
     }
 
+    /// Describes the scope of advisory locks, which is a database.
     pub(crate) fn of_advisory_locks(&self, address: &Address) -> String {
         format!("database {} at {address}, {}", printable(&self.database), self.counters())
     }

@@ -1,3 +1,8 @@
+//! The self-check: it reads the server's settings, refuses an unsafe server, and derives the
+//! guarantees of any other.
+//!
+//! `Tenancy::Term` means the lease store, and `Tenancy::Session` the store of advisory locks.
+
 use tenure_dialects::postgres::settings::{QUERY, Settings, SettingsIssue};
 use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, StoreError,
@@ -77,12 +82,14 @@ pub(crate) async fn self_check(
 ) -> Result<Checked, ConnectError> {
     let Server { scope, backend: backend @ BackendInfo { pid, .. }, mut settings, statements } =
         read_server(session).await.map_err(ConnectError::Unreachable)?;
+
+    // With synchronous standbys, an unreplicated commit is reported only by a notice.
     if settings.has_synchronous_standbys() {
         let seen = session.sees_notices().await.map_err(ConnectError::Unreachable)?;
         settings = settings.sees_notices(seen);
     }
 
-    // Only a server that is otherwise acceptable is probed.
+    // Assess the settings first, so that only an acceptable server is probed for a pooler.
     assess(settings, &statements, false, tenancy).map_err(|error| {
         if counter_issue(settings).is_some() && tenancy == Tenancy::Session && !error.is_temporary()
         {
@@ -92,6 +99,7 @@ pub(crate) async fn self_check(
         }
     })?;
 
+    // Then assess them again, knowing whether the session keeps its backend.
     let pinned = if tenancy == Tenancy::Session {
         is_pinned(session, pid).await
     } else {
@@ -103,7 +111,7 @@ pub(crate) async fn self_check(
         guarantees.findings.push(Finding::new(POOLER));
     }
     if tenancy == Tenancy::Term && scope.schema.is_none() {
-        // Behind a pooler no statement is prepared, so nothing else would notice.
+        // Behind a pooler no statement is prepared, so nothing else would notice the missing table.
         return Err(ConnectError::Unreachable(not_initialised(session.address())));
     }
     let counter = TokenCounter { database: scope.database.clone(), issue: counter_issue(settings) };

@@ -1,3 +1,5 @@
+//! A connection to the server, with the task that drives it.
+
 use std::{
     fmt,
     future::poll_fn,
@@ -38,18 +40,18 @@ use crate::{
 
 pub(crate) const READ_ONLY: SqlState = SqlState::READ_ONLY_SQL_TRANSACTION;
 
-/// A table has changed, and the prepared statements no longer fit it.
+/// The error that means that a table has changed, and the prepared statements no longer fit it.
 const STALE_PLAN: SqlState = SqlState::FEATURE_NOT_SUPPORTED;
 
-/// How long a read-only server is kept. Its name may lead to the primary by then, and reconnecting
-/// sooner would make every retry open a connection.
+/// How long a connection to a read-only server is kept. The host's name may lead to the primary
+/// after that, and reconnecting sooner would make every retry open a connection.
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One connection. Statements are pipelined, and run even if their caller has gone. Dropping the
 /// session closes it at once.
 ///
-/// An unreplicated commit or an impossible reply makes the outcome of every request in flight unknown,
-/// and breaks the session.
+/// A commit that did not reach the synchronous standby, or a malformed reply, makes the outcome of
+/// every request in flight unknown, and breaks the session.
 pub(crate) struct Session {
     address: Address,
     client: Client,
@@ -59,12 +61,14 @@ pub(crate) struct Session {
     prepared: Vec<(&'static str, OnceCell<tokio_postgres::Statement>)>,
     opened: Instant,
     broken: Arc<AtomicBool>,
-    /// Set by an impossible reply, after which no reply can be trusted to be the statement's own.
+    /// Set by a malformed reply, after which no reply can be trusted to belong to its statement.
     is_garbled: AtomicBool,
     io_task: AbortHandle,
     notices: Arc<NoticeLog>,
+    /// The payload of the latest notification.
     notifications: watch::Receiver<String>,
-    /// Present if statements are sent one at a time. `true`: a reply may still be outstanding.
+    /// Present if statements are sent one at a time. Its flag is set while a reply may be
+    /// outstanding.
     in_flight: Option<Mutex<bool>>,
 }
 

@@ -70,6 +70,7 @@ impl Peer {
 /// server nothing while a forked child has a copy, so the session would keep its locks.
 pub(crate) struct Socket {
     stream: Box<dyn Stream>,
+    /// The ID of the process that opened the socket.
     process: u32,
     pub(crate) user_timeout: UserTimeout,
 }
@@ -99,8 +100,8 @@ fn port_of(config: &Config) -> u16 {
     config.get_ports().first().copied().unwrap_or(5432)
 }
 
-/// Changes the `TCP_USER_TIMEOUT` of a socket that the client library owns, at its next write. Only
-/// Linux has that option.
+/// A pending change of `TCP_USER_TIMEOUT`, in milliseconds, or 0 for none. The client library owns
+/// the socket, so the change is applied at its next write. Only Linux has that option.
 #[derive(Clone, Default)]
 pub(crate) struct UserTimeout(Arc<AtomicU32>);
 

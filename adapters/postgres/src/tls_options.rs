@@ -8,11 +8,14 @@ use crate::{
     tls::{Tls, Verify},
 };
 
+/// Returns whether to use TLS, and how to verify the server and identify the client.
 pub(crate) fn resolve(
     options: &mut UrlOptions,
     env: Environment<'_>,
 ) -> Result<(SslMode, Tls), ConnectError> {
     let files = TlsFiles::take(options, ["sslrootcert", "sslcert", "sslkey"]);
+
+    // `source` is the name of the setting that gave the mode, for the error message.
     let (source, mode) = match (options.take("sslmode"), env("PGSSLMODE")) {
         (Some(mode), _) => ("sslmode", Some(mode)),
         (None, Some(mode)) => {
@@ -38,7 +41,8 @@ pub(crate) fn resolve(
             .map(|name| env(name).map(|path| TlsFile::new(name, path)));
     let has_identity = certificate.is_some() || certificate_variable.is_some();
 
-    // Anyone can get a certificate from a public CA, so only the name tells servers apart.
+    // Anyone can get a certificate from a public CA, so with the system's roots even `verify-ca`
+    // must check the host's name.
     let verify_ca = if root.is_some() && !system { Verify::Chain } else { Verify::ChainAndName };
     let verify_if_root = if root.is_some() { verify_ca } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
@@ -55,6 +59,7 @@ pub(crate) fn resolve(
         }
     };
 
+    // A client certificate in the URL takes precedence over one in the environment.
     let identity = match (files.identity_files()?, certificate_variable, key_variable) {
         (Some(identity), ..) => Some(identity),
         (None, Some(certificate), Some(key)) => Some([certificate, key]),

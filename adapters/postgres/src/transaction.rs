@@ -1,3 +1,5 @@
+//! Locks that end with the caller's own transaction.
+
 use std::{fmt, time::Duration};
 
 use tenure_core::{Reply, Token};
@@ -105,10 +107,12 @@ impl<'t> PgRowLock<'t> {
 /// A lock that a transaction holds. It borrows from the transaction, so it cannot outlive it.
 struct Held<'t> {
     client: &'t Client,
+    /// The process ID of the server's backend that runs the transaction.
     backend: i64,
 }
 
 impl Held<'_> {
+    /// Draws a token, and then checks that the transaction still runs on the same backend.
     async fn token(&self, store: &PostgresStore) -> Result<Token, StoreError> {
         let token = store.draw().await?;
         let probe = advisory::probe(self.backend, Duration::ZERO);

@@ -1,3 +1,5 @@
+//! Parses an S3 URL, and completes it from the AWS variables and files.
+
 use std::{sync::Arc, time::Duration};
 
 use http::Uri;
@@ -15,11 +17,12 @@ const OPTIONS: &str = "endpoint, region, profile, path_style, session_token, pas
 /// The location of the objects, and the credentials for them.
 pub(crate) struct Address {
     pub(crate) bucket: String,
-    /// Empty, or ends with `/`.
+    /// The prefix of all keys. It is empty, or ends with `/`.
     pub(crate) prefix: String,
     pub(crate) region: String,
     /// The host and port. It starts with the bucket, unless that is in the path.
     pub(crate) host: String,
+    /// Whether the bucket is named in the path instead of in the host.
     pub(crate) path_style: bool,
     pub(crate) connect_timeout: Duration,
     pub(crate) tls: Option<Rotating<Arc<ClientConfig>>>,
@@ -27,7 +30,7 @@ pub(crate) struct Address {
     /// `None` selects the AWS credential chain.
     pub(crate) credentials: Option<Credential>,
     pub(crate) has_password_file: bool,
-    /// Says why the AWS tools would use another server.
+    /// A warning that the AWS tools would use another server with these settings, and why.
     pub(crate) warning: Option<String>,
 }
 
@@ -66,6 +69,8 @@ impl Address {
         } else {
             None
         };
+
+        // `choose` returns the value, and a function that makes an error which names its source.
         let (region, bad_region) = choose(region, settings.as_ref().and_then(Settings::region));
         let endpoint_settings = if endpoint.is_none() { settings } else { None };
         let (endpoint, bad_endpoint) =

@@ -1,3 +1,5 @@
+//! Signs and sends the requests for one bucket.
+
 use std::{
     fmt,
     sync::{
@@ -28,7 +30,7 @@ use crate::{
     xml::element,
 };
 
-/// What a signature requires to be escaped in a query.
+/// The characters that must be escaped in a signed query.
 pub(crate) const RESERVED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const RESERVED_IN_KEY: &AsciiSet = &RESERVED.remove(b'/');
@@ -39,6 +41,7 @@ const RETRY: Failure = Failure::Refused { permanent: false, retry_after: None };
 pub(crate) struct Bucket {
     pub(crate) address: Address,
     pub(crate) client: HttpClient,
+    /// Remembers the delay that a 503 has asked for, and reports it to the next request.
     statuses: Statuses,
     context: Context,
     signer: RequestSigner,
@@ -50,7 +53,7 @@ pub(crate) struct Bucket {
 /// An object of a [`Bucket`].
 #[derive(Clone, Copy)]
 pub(crate) struct Object<'a> {
-    /// Relative to the prefix.
+    /// The object's key, relative to the prefix.
     pub(crate) key: &'a str,
     /// The record that it keeps, if any. Errors name it, because the key may be a hash.
     pub(crate) record: Option<Key<'a>>,

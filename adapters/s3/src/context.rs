@@ -1,4 +1,5 @@
-//! The variables, files, processes, HTTP and hashes that the signer and its credential chain use.
+//! Gives the `reqsign` crate, which signs requests and finds credentials, its access to variables,
+//! files, processes, HTTP and hashes.
 
 use std::{
     fmt, fs,
@@ -16,7 +17,7 @@ use tenure_support::{blocking_pool::spawn_blocking, connecting, http::HttpClient
 
 use crate::settings::{CONFIG_FILE, CREDENTIALS_FILE, Settings};
 
-/// The paths under which `reqsign` finds the plain forms of the AWS files.
+/// The made-up paths under which `reqsign` reads the normalised text of the AWS files.
 const CONFIG: &str = "<config>";
 const CREDENTIALS: &str = "<credentials>";
 
@@ -37,6 +38,7 @@ pub(crate) fn context_of(settings: &Settings) -> Context {
     context().with_env(variables).with_file_read(profiles.clone()).with_command_execute(profiles)
 }
 
+/// The normalised text of the AWS files, and the selected profile's credential command.
 #[derive(Clone)]
 struct Profiles {
     config: String,
@@ -91,7 +93,7 @@ impl HttpSend for Host {
         let tls = (uri.scheme() != Some(&Scheme::HTTP)).then(tls::Settings::default);
         let host = uri.authority().map_or("", |host| host.as_str());
         let mut client = HttpClient::new(host, tls.as_ref()).map_err(failed)?;
-        // A service without TLS is on this host or link, or absent.
+        // A service without TLS is local or absent, so it does not get the longer connect timeout.
         if tls.is_some() {
             client = client.with_connect_timeout(connecting::TIMEOUT);
         }

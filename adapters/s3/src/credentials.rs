@@ -1,7 +1,8 @@
-//! Finds the source of the credentials, and keeps to it.
+//! Finds the source of the credentials, and then uses only that source. The *AWS chain* is the list
+//! of sources that the AWS tools try in order.
 //!
 //! A configured source's error is reported. An outage or throttling of the token service is
-//! temporary, so a caller that waits outlasts it.
+//! temporary, so a caller that waits for a lock keeps trying.
 
 use std::{error::Error, iter, sync::Arc, time::Duration};
 
@@ -49,8 +50,9 @@ enum Kind {
     Instance,
 }
 
-/// Returns the key in `url`, which `address` was parsed from, or else that of the first source of the
-/// AWS chain that has one. Asking the chain again could give another role after a single failure.
+/// Returns the credentials in `url`, which `address` was parsed from, or else those of the first
+/// source of the AWS chain that has any. Refreshes use the same source, because asking the whole
+/// chain again could give another role after a single failure.
 pub(crate) async fn find(
     url: &str,
     address: &Address,
@@ -99,7 +101,8 @@ const fn chain(url_names_profile: bool) -> &'static [Kind] {
 }
 
 impl Kind {
-    /// Returns the source's name for errors. Only a source that must be configured to fail has one.
+    /// Returns the source's name for errors. The instance's metadata service has none: it is tried
+    /// without being configured, so its failure is reported as missing credentials.
     const fn name(self) -> Option<&'static str> {
         match self {
             Self::Environment => Some("the variables"),
@@ -127,7 +130,8 @@ impl Source {
         Self { kind, provider, profile: address.profile.clone(), region: address.region.clone() }
     }
 
-    /// Returns `None` only if the source is not configured, because the next has another identity.
+    /// Loads the source's key. Returns `None` only if the source is not configured. A configured
+    /// source that fails is an error, because the next source would give another identity.
     async fn key(&self) -> reqsign_core::Result<Option<Credential>> {
         let variables = Variables::of_process().with(PROFILE, self.profile.as_deref());
         let (context, unusable) = match self.kind {

@@ -1,3 +1,5 @@
+//! Fenced changes to an application's own objects.
+
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
@@ -67,7 +69,8 @@ impl S3Store {
             if body.len() > MAX_BODY {
                 return Err(invalid("a fenced object is limited to 4 MiB: store a pointer in it"));
             }
-            // Even if nothing has changed: only a conditional write proves that the read was current.
+            // Write even if the data is unchanged: only a conditional write proves that the read
+            // was current.
             if replace(bucket, object, version, body.into()).await? {
                 return Ok(());
             }
@@ -86,6 +89,8 @@ async fn replace(
     body: Bytes,
 ) -> Result<bool, StoreError> {
     let is_uncertain = AtomicBool::new(false);
+
+    // Make a throttled write retryable, but remember that it may have been executed.
     let attempt = || async {
         bucket.background(bucket.put(object, version, body.clone())).await.map_err(|error| {
             if (error.kind(), error.failure()) != (ErrorKind::Overloaded, Failure::Unknown) {
@@ -106,6 +111,7 @@ async fn replace(
     }
 }
 
+/// Splits a fenced object into the token in its first line and its data.
 fn split(object: &[u8]) -> Option<(Token, &[u8])> {
     let mut parts = object.strip_prefix(MARK.as_bytes())?.splitn(2, |byte| *byte == b'\n');
     let token = Token::new(str::from_utf8(parts.next()?).ok()?.parse().ok()?)?;

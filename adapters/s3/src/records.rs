@@ -1,4 +1,5 @@
-//! Records as objects of a bucket.
+//! Reads, writes and lists Tenure's records, the versioned documents that hold locks, fences and
+//! leader values, as the objects of a bucket.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -61,7 +62,7 @@ impl Backend for Bucket {
             Some(element(&page.body, "NextContinuationToken")).filter(|it| !it.is_empty());
         for key in elements(&page.body, "Key") {
             let key = key.strip_prefix(&self.address.prefix).unwrap_or_default();
-            // Only the object itself tells the name behind a hash.
+            // An ID that starts with `~` is a hash, and only the object itself has the lock's name.
             let may_match = |id: &&str| id.starts_with('~') || id.as_bytes().starts_with(prefix);
             if let Some(id) = key.strip_suffix(LOCK_SUFFIX).filter(may_match)
                 && let Some((response, version)) =
@@ -85,11 +86,13 @@ impl Backend for Bucket {
         AGE_SLACK
     }
 
+    /// Switches to `ETag`s without quotes. Returns `false` if they were already in use.
     fn switch_version_form(&self) -> bool {
         !self.bare_etags.swap(true, Ordering::Relaxed)
     }
 }
 
+/// Parses a record from a response, with its age by the server's clock.
 fn stored(response: &Response, version: Version) -> Option<Stored> {
     let (record, writes) = Document::read(&response.body)?;
     let time = |name| response.header(name).unwrap_or_default();

@@ -12,7 +12,7 @@ use reqsign_core::{Context, ProvideCredential as _, Signer};
 
 use crate::settings::Settings;
 
-/// The default of `reqsign`, which trust policies may name.
+/// The session name that `reqsign` uses by default. Users' trust policies may depend on it.
 const DEFAULT_SESSION_NAME: &str = "reqsign";
 
 /// A role that a profile asks for.
@@ -24,7 +24,7 @@ pub(crate) struct Role {
 }
 
 /// Returns the roles of the selected profile, in the order in which they are assumed. Afterwards,
-/// `settings` selects the profile with the first key, which asks for no role.
+/// `settings` selects the profile whose key starts the chain, which asks for no role.
 pub(crate) fn follow_chain(settings: &mut Settings) -> Result<Vec<Role>, String> {
     let mut roles = Vec::new();
     let mut sources = HashSet::new();

@@ -18,10 +18,10 @@ pub(crate) use self::{
 
 const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
 
-/// The variables, and the sections of both files by their plain headers.
+/// The AWS variables, and the sections of both files by their normalised headers.
 pub(crate) struct Settings {
     pub(crate) variables: Variables,
-    /// Its profiles include the credentials file's settings, except for the access keys.
+    /// The config file. Its profiles include the credentials file's settings, except for the keys.
     config: BTreeMap<String, Section>,
     credentials: BTreeMap<String, Section>,
     /// Each file's path, with the reason if it could not be read.
@@ -55,6 +55,8 @@ impl Settings {
             }
         }
 
+        // Merge each profile of the credentials file into the config file's, and let it take
+        // precedence.
         let credentials = BTreeMap::from_iter(read(CREDENTIALS_FILE, "~/.aws/credentials")?);
         for (name, mut profile) in credentials.clone() {
             // The parts of an access key must come from one file.

@@ -8,7 +8,7 @@ use tenure_support::record::{Backend as _, RecordStore, probe};
 
 use crate::bucket::Bucket;
 
-/// The domains of Tigris's endpoints.
+/// The domains of Tigris, an S3-compatible service with weaker conditional writes.
 const TIGRIS: [&str; 3] = [".t3.storage.dev", ".t3.storageapi.dev", ".tigris.dev"];
 
 /// A store that keeps each lock as an object in S3 or a compatible service. Clones share up to four
@@ -50,6 +50,8 @@ tenure_support::delegate_record_store!(S3Store);
 /// As for [`S3Store::connect`], or if the bucket cannot be created.
 pub async fn init(url: &str) -> Result<(), ConnectError> {
     let bucket = Bucket::new(url).await?;
+
+    // Only a missing bucket needs to be created. Any other result of the check is final.
     match check(&bucket).await {
         Err(error) if error.kind() == ErrorKind::NotInitialised => {}
         checked => return checked.map(drop),
@@ -63,14 +65,15 @@ pub async fn init(url: &str) -> Result<(), ConnectError> {
     };
     let created = bucket.background(bucket.send(Method::PUT, "", None, body.into())).await;
     let response = created.map_err(ConnectError::Unreachable)?;
-    // After 409, another client has just created it.
+    // Status 409 means that another client has just created the bucket.
     if !matches!(response.status, 200 | 409) {
         return Err(ConnectError::Unreachable(bucket.error(&response, false, None)));
     }
     check(&bucket).await.map(drop)
 }
 
-/// Probes the server. An ignored setting is a finding, and the likely cause of a failure.
+/// Probes the server. If the address has a warning about an ignored AWS setting, that warning
+/// becomes a finding, or is added to the error as its likely cause.
 async fn check(bucket: &Bucket) -> Result<Vec<Finding>, ConnectError> {
     let probed = probe(bucket).await.map(Vec::from_iter);
     let Some(warning) = &bucket.address.warning else { return probed };
@@ -92,7 +95,8 @@ async fn check(bucket: &Bucket) -> Result<Vec<Finding>, ConnectError> {
     }
 }
 
-/// Returns the guarantees of the service at `host`, as far as no probe can show them.
+/// Returns the guarantees of the service at `host`. No probe can detect them, so they follow from
+/// the host's name.
 fn guarantees_at(host: &str) -> Guarantees {
     let name = host.split(':').next().unwrap_or_default().trim_end_matches('.');
     let name = format!(".{}", name.to_ascii_lowercase());

@@ -1,4 +1,5 @@
-//! The credential chain. It reads the environment, so this program has only one test.
+//! Tests the order in which sources of credentials are tried. The test changes the environment, so
+//! it is the only one in this program.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{
@@ -33,6 +34,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     let home = home_folder.path();
     let port = minio.port();
 
+    // Start from an environment without credentials.
     let set = |name: &str, value: &dyn AsRef<OsStr>| {
         // SAFETY: no other thread of this program uses the environment.
         unsafe { env::set_var(name, value) }
@@ -51,6 +53,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(init(&s3::url(port, "test"))).unwrap();
 
+    // Without any source, the error says which variable to set.
     let error = runtime.block_on(S3Store::connect("s3://test")).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Authentication);
     assert!(error.to_string().contains("AWS_ACCESS_KEY_ID"), "{error}");
@@ -91,6 +94,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     assert!(error.to_string().contains("/token: No such file"), "{error}");
     set("AWS_ROLE_ARN", &"");
 
+    // Two profiles get their credentials from a script, which each of the next steps rewrites.
     let profile = |name: &str| {
         format!("[profile {name}]\ncredential_process = sh {}\n", home.join(name).display())
     };
@@ -99,6 +103,7 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     runtime.block_on(a_slow_refresh_delays_no_request(home, port));
     runtime.block_on(a_denial_loads_the_credentials_file_again(home, port));
 
+    // A key in the environment takes precedence, so the container's endpoint is not asked.
     set("AWS_ACCESS_KEY_ID", &KEY_ID);
     set("AWS_SECRET_ACCESS_KEY", &SECRET);
     let connections_before = container.connections();
@@ -106,7 +111,8 @@ fn credentials_come_from_the_chain_and_are_loaded_again_when_they_expire() {
     assert_eq!(container.connections(), connections_before);
 }
 
-/// Returns a shell command that prints a key as a `credential_process` does.
+/// Returns a shell command that prints a key as a `credential_process` does. The key expires after
+/// `seconds`.
 fn print_key(id: &str, seconds: u64) -> String {
     let expiry = (Timestamp::now() + Duration::from_secs(seconds)).format_rfc3339_zulu();
     format!(
@@ -123,7 +129,8 @@ async fn holder(port: u16, profile: &str) -> (Proxy, S3Store) {
     (proxy, store)
 }
 
-/// Rejects the requests that are signed with [`KEY_ID`]. The flag is set by any other request.
+/// Rejects the requests that are signed with [`KEY_ID`]. Returns a flag that is set once a request
+/// is signed with another key.
 fn reject_the_key(proxy: &Proxy, status: u16, code: &'static str) -> Arc<AtomicBool> {
     let saw_another = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&saw_another);
@@ -147,7 +154,7 @@ async fn a_failing_source_is_not_replaced(home: &Path, port: u16, container: &Pr
     let connections_before = container.connections();
     fs::write(&script, "echo >> $0.runs; exit 1").unwrap();
     reject_the_key(&proxy, 400, "ExpiredToken");
-    // After a second run, the first one has had all its effects.
+    // Wait for the script's second run, by which time the first failure has had all its effects.
     in_time(async {
         while fs::read(home.join("failing.runs")).unwrap_or_default().len() < 2 {
             let error = execute(&store, &lock, renew(1)).await.unwrap_err();

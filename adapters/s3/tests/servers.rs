@@ -1,4 +1,6 @@
-//! Tests the store on MinIO, directly and through a proxy, and on moto.
+//! Tests the store on MinIO, directly and through a proxy, and on moto, an emulator of S3.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{
@@ -22,6 +24,7 @@ struct Bucket {
 }
 
 impl Bucket {
+    /// Names a bucket that does not exist yet, on the server that concurrent tests share.
     fn missing() -> Self {
         static MINIO: Mutex<Weak<Server>> = Mutex::new(Weak::new());
         static COUNT: AtomicUsize = AtomicUsize::new(0);
@@ -45,12 +48,14 @@ impl Bucket {
         S3Store::connect(&self.url()).await.unwrap()
     }
 
+    /// Starts a proxy to the server, and returns it with the bucket's URL through it.
     async fn proxy(&self) -> (Proxy, String) {
         let proxy = Proxy::start(self.server.port()).await.unwrap();
         let url = s3::url(proxy.port(), &self.name);
         (proxy, url)
     }
 
+    /// Returns a new proxy and a store that is connected through it.
     async fn proxied(&self) -> (Proxy, S3Store) {
         let (proxy, url) = self.proxy().await;
         (proxy, S3Store::connect(&url).await.unwrap())
@@ -61,7 +66,8 @@ fn error_body(code: &str) -> String {
     format!("<Error><Code>{code}</Code><Message>It&apos;s injected.</Message></Error>")
 }
 
-/// Checks S41 on a server whose `ETag` is a hash of the content.
+/// Checks that every renewal writes a different body (S41). The server's `ETag` is a hash of the
+/// body, and a waiter reclaims a lock whose `ETag` has not changed for a whole TTL.
 async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
     let holder = bucket.store().await;
     let waiter = bucket.store().await;
@@ -69,6 +75,8 @@ async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
     let term = Duration::from_millis(200);
     let nonce = nonce(1);
     execute(&holder, &lock, RequestKind::Acquire { nonce, term, block: false }).await.unwrap();
+
+    // The waiter polls less often than once per TTL, but sees a new `ETag` each time.
     for _ in 0..3 {
         let reply = execute(&waiter, &lock, acquire(2)).await.unwrap();
         assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
@@ -76,6 +84,9 @@ async fn renewals_keep_a_waiter_out(bucket: &Bucket) {
         let renewed = execute(&holder, &lock, RequestKind::Renew { nonce, term }).await.unwrap();
         assert_eq!(renewed, Reply::Renewed { term });
     }
+
+    // The renewals stop. One poll shows the waiter the last `ETag`. The next one finds it
+    // unchanged, and is granted the lock with token 2.
     execute(&waiter, &lock, acquire(2)).await.unwrap();
     tokio::time::sleep(2 * term).await;
     assert_eq!(execute(&waiter, &lock, acquire(2)).await.unwrap(), granted(2, 2));
@@ -95,6 +106,8 @@ async fn an_object_is_fenced(bucket: &Bucket) {
     let stale = store.change(key, token(1), overtake).await.unwrap_err();
     assert_eq!(stale.kind(), ErrorKind::StaleToken);
     store.change(key, token(2), |data| assert_eq!(data, b"one\n")).await.unwrap();
+
+    // Keys that belong to Tenure or are malformed are refused, and so is an object of 4 MiB.
     for key in ["nightly.lock", "tenure~probe", "../x", ""] {
         let refused = store.change(key, token(2), |_| {}).await.unwrap_err();
         assert_eq!(refused.kind(), ErrorKind::InvalidArgument, "{key}");
@@ -111,6 +124,8 @@ async fn held_locks_are_listed_in_pages(bucket: &Bucket) {
     execute(&store, &name("job-0"), release(1)).await.unwrap();
     execute(&store, &name("job/hashed"), acquire(1)).await.unwrap();
     execute(&store, &name("other"), acquire(1)).await.unwrap();
+
+    // The prefix matches 105 held locks: all but the released one, plus the one with a hashed name.
     let admin = store.admin().unwrap();
     let first = admin.list(b"job", None).await.unwrap();
     let second = admin.list(b"job", Some(&first.next.unwrap())).await.unwrap();
@@ -137,7 +152,7 @@ mod moto {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_second_server_agrees() {
+    async fn renewals_fences_and_listings_work_on_moto() {
         let bucket = Bucket { server: Arc::new(s3::start_moto().unwrap()), name: "test".into() };
         init(&bucket.url().replace("us-east-1", "eu-west-1")).await.unwrap();
         renewals_keep_a_waiter_out(&bucket).await;
@@ -147,7 +162,7 @@ mod moto {
 }
 
 #[tokio::test]
-async fn a_missing_bucket_and_a_wrong_key_are_named() {
+async fn errors_identify_a_missing_bucket_and_a_wrong_key() {
     let bucket = Bucket::missing();
     let missing = S3Store::connect(&bucket.url()).await.unwrap_err();
     assert_eq!((missing.kind(), missing.code()), (ErrorKind::NotInitialised, Some("NoSuchBucket")));

@@ -1,3 +1,5 @@
+//! Reads and writes Tenure's records in an SQLite file, on a thread that may block.
+
 use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
@@ -52,6 +54,7 @@ impl Database {
         self.run_with(OpenFlags::SQLITE_OPEN_CREATE, create).await
     }
 
+    /// Runs `work` on a new connection to the existing file.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
@@ -59,6 +62,7 @@ impl Database {
         self.run_with(OpenFlags::empty(), work).await
     }
 
+    /// Like `run`, but returns an empty result if the file or table is missing and that is allowed.
     async fn query<T: Default + Send + 'static>(
         &self,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
@@ -74,6 +78,8 @@ impl Database {
         }
     }
 
+    /// Waits for earlier requests, opens a connection with these extra flags, and runs `work` on
+    /// it.
     async fn run_with<T: Send + 'static>(
         &self,
         flags: OpenFlags,
@@ -85,7 +91,7 @@ impl Database {
             let flags = flags | OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
             let mut connection = Connection::open_with_flags(path, flags)?;
             connection.busy_handler(Some(wait_while_busy))?;
-            // With less, a power failure can undo a commit, and its token would be issued again.
+            // With weaker settings, a power failure can undo a commit, and its token would repeat.
             connection.execute_batch("PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON")?;
             work(&connection)
         };
@@ -142,6 +148,8 @@ impl Backend for Database {
         });
         let rows: Vec<RecordRow> = self.background(rows).await?;
         let mut listed = Listed::default();
+
+        // Only a full page has a next one, which starts after its last row.
         listed.next = rows.get(sqlite::PAGE - 1).map(|last| last.id.clone());
         for row in &rows {
             listed.push_document(&row.id, row.document.as_bytes(), self.stored(row)?);

@@ -7,7 +7,7 @@ use crate::database::Database;
 
 /// Checks the database's folder and its file system. It creates nothing.
 pub(crate) fn self_check(database: &Database) -> Result<Guarantees, ConnectError> {
-    // After a symbolic link, the file's own folder counts.
+    // If the path is a symbolic link, check the folder of its target.
     let path = fs::canonicalize(&database.path).unwrap_or_else(|_| database.path.clone());
     let folder = path.parent().filter(|folder| folder.is_dir() && !path.is_dir());
     let folder = folder.ok_or_else(|| {

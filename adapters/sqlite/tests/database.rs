@@ -9,6 +9,7 @@ use tenure_core::{Failure, Reply, RequestKind};
 use tenure_sqlite::{SqliteStore, admit, rusqlite::Connection};
 use tenure_store::{ErrorKind, FenceError, Fencing, Store as _};
 
+/// Opens a store in a new folder. Returns the folder, the database's path and the store.
 async fn store() -> (TempDir, PathBuf, SqliteStore) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("app data.db");
@@ -25,6 +26,8 @@ async fn a_lock_is_a_row_whose_counter_rises_with_every_write() {
     let query = "SELECT writes, token, nonce, term FROM tenure_records WHERE id = 'nightly'";
     let row: (i64, i64, String, i64) =
         Connection::open(path).unwrap().query_row(query, [], |row| row.try_into()).unwrap();
+
+    // There were two writes, the token is 1, and the TTL is 30 s in microseconds.
     assert_eq!(row, (2, 1, nonce(1).to_string(), 30_000_000));
 }
 
@@ -41,7 +44,8 @@ async fn a_single_attempt_reclaims_a_dead_holders_lock_after_its_ttl() {
     let newcomer = SqliteStore::open(&path).await.unwrap();
     assert_eq!(execute(&newcomer, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 
-    // As if the time of day had been set forward by a day.
+    // Make the record look a day old, as if the time of day had been set forward, with a TTL of one
+    // hour. It must not count as expired.
     let set_clock =
         "UPDATE tenure_records SET written_at = written_at - 86400000, term = 3600000000";
     Connection::open(&path).unwrap().execute(set_clock, []).unwrap();
@@ -61,9 +65,13 @@ async fn a_transaction_is_fenced_by_the_stores_own_fence() {
         }
         Ok::<_, FenceError>(())
     };
+
+    // Token 9 is rolled back, so it does not raise the fence. Token 5 commits, twice.
     write_with_token(9, false).unwrap();
     write_with_token(5, true).unwrap();
     write_with_token(5, true).unwrap();
+
+    // The store and the transactions each see the token that the other has installed.
     let fences = store.fences().unwrap();
     assert_eq!(fences.admit(b"orders", token(4)).await.unwrap_err().kind(), ErrorKind::StaleToken);
     fences.install(b"orders", token(6)).await.unwrap();
@@ -94,6 +102,8 @@ async fn a_holder_notices_that_the_file_was_replaced() {
     execute(&store, &lock, acquire(1)).await.unwrap();
     fs::remove_file(&path).unwrap();
     execute(&store, &lock, renew(1)).await.unwrap_err();
+
+    // The new file starts again at token 1, and the old holder finds its lease gone.
     let successor = SqliteStore::open(&path).await.unwrap();
     assert_eq!(execute(&successor, &lock, acquire(2)).await.unwrap(), granted(2, 1));
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
@@ -102,6 +112,8 @@ async fn a_holder_notices_that_the_file_was_replaced() {
 #[tokio::test]
 async fn a_listing_has_pages_and_only_held_locks() {
     let (_folder, path, store) = store().await;
+
+    // Of these 1,200 records, every fourth is free. With `job/hashed`, 901 locks are held.
     let fill = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200) \
         INSERT INTO tenure_records (id, writes, token, nonce, term) \
         SELECT 'job-' || i, 1, 1, iif(i % 4, hex(zeroblob(16)), NULL), 60000000 FROM n";

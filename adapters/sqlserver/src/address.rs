@@ -1,3 +1,5 @@
+//! Parses a SQL Server URL into the client library's settings.
+
 use std::{env, fmt, path, time::Duration};
 
 use mssql_tds::{
@@ -91,7 +93,8 @@ impl Address {
         format!("database `{}` on {self}", self.database.escape_debug())
     }
 
-    /// Database names ignore case under the default collation.
+    /// Returns the scope in which a ticket is valid. The database's name is in lower case, because
+    /// the default collation ignores case.
     pub(crate) fn ticket_scope(&self) -> TicketScope {
         TicketScope {
             kind: "sqlserver",
@@ -126,7 +129,7 @@ impl Address {
     }
 }
 
-/// Reads the options, which have Microsoft's names.
+/// Reads the URL's TLS options, which have the names that Microsoft's drivers use.
 fn encryption(
     options: &mut UrlOptions,
 ) -> Result<(EncryptionOptions, Option<PinnedCertificate>), ConnectError> {
@@ -145,7 +148,8 @@ fn encryption(
         Some(_) => return refused("the URL option `trustServerCertificate` is true or false"),
     };
     let host_name = options.take("hostnameincertificate");
-    // The client library has no client certificates, so all three names are the same.
+    // `take` wants the option names of a CA, a client certificate and a key. The client library has
+    // no client certificates, so the one name is given for all three.
     let files = TlsFiles::take(options, ["servercertificate"; 3]);
 
     options.refuse_rest(

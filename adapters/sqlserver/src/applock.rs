@@ -1,3 +1,5 @@
+//! The store that uses application locks (`sp_getapplock`), which last as long as their session.
+
 use std::time::Duration;
 
 use tenure_core::{Failure, Nonce, Reply, RequestKind};
@@ -46,7 +48,7 @@ impl SqlServerAppLockStore {
 impl SessionLockBackend for Database {
     type Session = AppLocks;
 
-    /// Seeing who holds an application lock needs `VIEW SERVER STATE`.
+    /// Elections are not supported: seeing who holds an application lock needs `VIEW SERVER STATE`.
     const ELECTIONS: bool = false;
 
     fn connect_timeout(&self) -> Duration {
@@ -55,6 +57,8 @@ impl SessionLockBackend for Database {
 
     async fn open(&self) -> Result<AppLocks, ConnectError> {
         let mut connection = Connection::open(self.pool.connector()).await?;
+
+        // Mark the session and read its ID, so that later statements can detect a replaced session.
         let id = run(&mut connection, applock::pin()).await.map_err(|error| {
             let refused = matches!(error.failure(), Failure::Refused { .. });
             ConnectError::Unreachable(if refused { error } else { StoreError::not_sent(error) })
@@ -88,7 +92,8 @@ impl AppLocks {
 }
 
 impl LockSession for AppLocks {
-    /// The counter's row records the holder's nonce.
+    /// The server tells apart two attempts in one session, because the counter's row records the
+    /// holder's nonce.
     const DETECTS_REENTRY: bool = true;
 
     fn session(&self) -> &Session {

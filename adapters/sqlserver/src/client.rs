@@ -74,17 +74,19 @@ impl Channel for Connection {
 }
 
 impl Client for Connection {
-    /// A secondary replica's errors.
+    /// The error numbers with which a secondary replica refuses a request.
     const NOT_PRIMARY: &[u32] = &[3906, 976, 978, 979];
 
-    /// A proxy has reset or replaced the session, so its locks are gone.
+    /// The error number that means that a proxy has reset or replaced the session, so its locks are
+    /// gone.
     const FATAL: &[u32] = &[50_019];
 
     async fn ping(&mut self) -> bool {
         matches!(first_row(&mut self.client, "SELECT 1;", Vec::new()).await, Ok(Some(_)))
     }
 
-    /// The default of the server's Keep Alive setting, which a session cannot change.
+    /// Returns the default of the server's Keep Alive setting, after which it checks a silent
+    /// client's connection. A session cannot change it.
     fn fixed_silence_limit(&self) -> Option<Duration> {
         Some(Duration::from_secs(30))
     }

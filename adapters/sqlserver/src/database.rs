@@ -22,6 +22,7 @@ use crate::{address::Address, client::Connection, self_check::self_check};
 /// A pool of connections to the tables of one kind of lock.
 pub(crate) struct Database {
     pub(crate) pool: SessionPool<Address>,
+    /// The kind of lock: `Term` for leases, and `Session` for application locks.
     tenancy: Tenancy,
 }
 
@@ -37,6 +38,7 @@ impl Database {
         Ok((Self { pool, tenancy }, guarantees))
     }
 
+    /// Removes the next token counter after `after` if its lock is free. A batch is one counter.
     async fn prune_counter(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
         let next = prune::next_counter(after, owned);
         let Some((key, name)) = self.pool.run(next, None).await? else {

@@ -1,3 +1,5 @@
+//! The self-check: it refuses an unsafe database, and derives the guarantees of any other.
+
 use tenure_dialects::{
     sql::ErrorCode,
     sqlserver::{Facts, error, facts, mirroring},
@@ -21,6 +23,8 @@ pub(crate) async fn self_check(
 ) -> Result<Guarantees, ConnectError> {
     let facts = run(channel, facts()).await.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(&facts, tenancy)?;
+
+    // Only a database without another kind of replica needs the further query about mirroring.
     if guarantees.failover != Failover::Impossible {
         return Ok(guarantees);
     }
@@ -42,7 +46,7 @@ pub(crate) async fn self_check(
 
 /// Returns the guarantees of a database with these settings, or refuses it.
 fn assess(facts: &Facts, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
-    refuse(facts, tenancy)?;
+    ensure_usable(facts, tenancy)?;
     let fencing = if facts.delayed { Fencing::LostWithData } else { Fencing::Durable };
     let replicated = facts.replicated || facts.cloud;
     let failover = if replicated { Failover::MayLose } else { Failover::Impossible };
@@ -51,7 +55,8 @@ fn assess(facts: &Facts, tenancy: Tenancy) -> Result<Guarantees, ConnectError> {
     Ok(guarantees)
 }
 
-fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
+/// Fails if the database is unsafe for locks, or lacks the table that this kind of store needs.
+fn ensure_usable(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
     let refused = |text: &str| Err(ConnectError::Unsafe(text.to_owned()));
     if facts.version < SQL_SERVER_2016 && !facts.cloud {
         return refused("this server is too old: SQL Server 2016 or later is required");
@@ -65,14 +70,18 @@ fn refuse(facts: &Facts, tenancy: Tenancy) -> Result<(), ConnectError> {
         let text = "this database is read-only: connect to the primary replica";
         return Err(ConnectError::not_primary(text));
     }
-    let prepared = if tenancy == Tenancy::Term { facts.leases } else { facts.counters };
-    if !prepared {
+
+    // `Tenancy::Term` means leases with a TTL. Session locks need only the table of token counters.
+    // Each of the two flags says that its table exists and that the user has a permission on it.
+    let has_table = if tenancy == Tenancy::Term { facts.leases } else { facts.counters };
+    if !has_table {
         let error = StoreError::refused(error(NO_TABLE)).with_kind(ErrorKind::NotInitialised);
         return Err(ConnectError::Unreachable(error));
     }
     Ok(())
 }
 
+/// Returns a warning for each setting that weakens the guarantees, and for an outdated server.
 fn findings(facts: &Facts, tenancy: Tenancy) -> Vec<Finding> {
     let in_availability_group = facts.replicated && !facts.cloud;
     let mut findings = Vec::new();
@@ -133,19 +142,20 @@ mod tests {
 
     #[test]
     fn crash_and_failover_risks_are_reported() {
-        let found = |facts, word| {
+        // Checks that the first finding contains `word`, and returns the resulting guarantees.
+        let assert_finding = |facts, word| {
             let guarantees = assess(&facts, Tenancy::Term).unwrap();
             let finding = guarantees.findings.first().unwrap();
             assert!(finding.text.contains(word), "{finding}");
             (guarantees.fencing, guarantees.failover)
         };
-        let delayed = found(Facts { delayed: true, ..GOOD }, "DELAYED_DURABILITY");
+        let delayed = assert_finding(Facts { delayed: true, ..GOOD }, "DELAYED_DURABILITY");
         assert_eq!(delayed, (Fencing::LostWithData, Failover::Impossible));
-        let group = found(Facts { replicated: true, ..GOOD }, "availability group");
+        let group = assert_finding(Facts { replicated: true, ..GOOD }, "availability group");
         assert_eq!(group, (Fencing::Durable, Failover::MayLose));
-        let cloud = found(Facts { cloud: true, version: 12, ..GOOD }, "service");
+        let cloud = assert_finding(Facts { cloud: true, version: 12, ..GOOD }, "service");
         assert_eq!(cloud, (Fencing::Durable, Failover::MayLose));
-        found(Facts { version: 13, ..GOOD }, "no longer maintained");
+        assert_finding(Facts { version: 13, ..GOOD }, "no longer maintained");
     }
 
     #[test]

@@ -1,3 +1,5 @@
+//! Locks that end with the caller's own transaction.
+
 use mssql_tds::{
     connection::tds_client::TdsClient, datatypes::column_values::ColumnValues, error::Error,
     message::parameters::rpc_parameters::RpcParameter,
@@ -118,11 +120,14 @@ impl SqlServerRowLock {
 /// A lock that a transaction holds.
 #[derive(Clone, Debug)]
 struct Held {
+    /// The server's ID of the transaction.
     transaction: i64,
     lock: LockName,
 }
 
 impl Held {
+    /// Checks that `store` uses the same database, draws a token, and then checks that the
+    /// transaction is still the one that took the lock.
     async fn token(
         &self,
         client: &mut TdsClient,

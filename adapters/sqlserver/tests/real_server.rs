@@ -61,6 +61,8 @@ async fn install_waits_until_an_admitted_write_commits() {
     let (resource, older, newer) = resource("orders");
     begin(&mut old).await;
     fence::admit(&mut old, resource.as_bytes(), older).await.unwrap();
+
+    // The newer token's install is blocked until the old holder's transaction commits.
     begin(&mut new).await;
     {
         let mut installing = Box::pin(fence::install(&mut new, resource.as_bytes(), newer));
@@ -69,6 +71,8 @@ async fn install_waits_until_an_admitted_write_commits() {
         installing.await.unwrap();
     }
     new.commit_transaction(None, None).await.unwrap();
+
+    // After that, the older token is rejected.
     begin(&mut old).await;
     let late = fence::admit(&mut old, resource.as_bytes(), older).await;
     assert!(matches!(late, Err(FenceError::Stale(stale)) if stale.highest == newer), "{late:?}");

@@ -1,10 +1,12 @@
-//! The dialect as a browser drives it, when a CORS rule hides the metadata.
+//! Tests the Blob Storage protocol as a browser runs it when a CORS rule hides the metadata
+//! headers. The lock's token counter is in those headers.
 
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::azure_blob::{Answer, DialectError, Step, start};
 
 use crate::{asking::*, container::Container};
 
+/// Runs `request` for the lock `nightly`, and removes the metadata headers from every response.
 async fn without_metadata(
     container: &Container,
     request: RequestKind,
@@ -29,6 +31,8 @@ async fn hidden_metadata_is_refused_and_the_counter_survives() {
     let container = Container::new().await;
     let lock = name("nightly");
     let store = container.store().await;
+
+    // In each round the browser's acquire fails, and a normal client still gets the next token.
     for number in 1..=3 {
         assert_eq!(without_metadata(&container, acquire(9)).await, Err(DialectError::NoToken));
         let reply = execute(&store, &lock, acquire(number)).await.unwrap();

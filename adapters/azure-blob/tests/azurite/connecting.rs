@@ -1,3 +1,5 @@
+//! Tests of connecting: addresses, credentials, the self-check and error messages.
+
 use std::{sync::Arc, time::Duration};
 
 use tenure_azure::Key;
@@ -38,6 +40,8 @@ async fn missing_container_error_suggests_init() {
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
     assert!(error.to_string().contains("tenure store init"), "{error}");
     assert_eq!(error.kind(), ErrorKind::NotInitialised);
+
+    // `init` creates the container, and can be repeated.
     for _ in 0..2 {
         init(&container.url()).await.unwrap();
     }
@@ -47,6 +51,8 @@ async fn missing_container_error_suggests_init() {
 #[tokio::test]
 async fn a_wrong_key_is_refused_and_never_shown() {
     let container = Container::new().await;
+
+    // Azurite's well-known key starts with `Eby8`.
     let url = container.url().replace("Eby8", "secr");
     for error in [AzureBlobStore::connect(&url).await.err(), init(&url).await.err()] {
         let Some(ConnectError::Unreachable(error)) = error else { panic!("{error:?}") };

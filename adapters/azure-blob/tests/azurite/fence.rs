@@ -1,3 +1,5 @@
+//! Tests of the two ways to fence a blob: a page blob's sequence number, and the lock's lease ID.
+
 use tenure_store::FenceError;
 
 use crate::{asking::*, container::Container};
@@ -11,11 +13,14 @@ fn assert_stale(outcome: Result<(), FenceError>, offered: u64, highest: u64) {
 async fn a_page_blob_rejects_a_write_with_a_stale_token() {
     let container = Container::new().await;
     let store = container.store().await;
+
+    // The page blob must exist before its fence can be installed.
     let error = store.install_pages("orders", token(33)).await.unwrap_err().to_string();
     assert!(error.contains("create the blob"), "{error}");
     let blank = "x-ms-blob-type: PageBlob\nx-ms-blob-content-length: 1024";
     assert_eq!(container.send("PUT", "orders", blank, "").await.status, 201);
 
+    // Token 33 writes the first page. Once token 34 is installed, only that token can write.
     store.install_pages("orders", token(33)).await.unwrap();
     store.write_pages("orders", token(33), 0, vec![b'a'; 512]).await.unwrap();
     store.install_pages("orders", token(34)).await.unwrap();
@@ -32,6 +37,8 @@ async fn a_page_blob_with_a_locks_name_is_refused_with_an_explanation() {
     let container = Container::new().await;
     let store = container.store().await;
     let blank = "x-ms-blob-type: PageBlob\nx-ms-blob-content-length: 512";
+
+    // The blob gets a lock's metadata: a nonce of 32 zeros, and 1 as the last token.
     let counted = format!("{blank}\nx-ms-meta-tenure1: {:032}:1", 0);
     assert_eq!(container.send("PUT", "orders", &counted, "").await.status, 201);
     assert_eq!(execute(&store, &name("orders"), acquire(1)).await.unwrap(), granted(1, 2));
@@ -64,15 +71,21 @@ async fn the_locks_blob_is_writable_only_with_the_current_lease_id() {
     assert_eq!(store.lease_id(&lock, token(1)).await.unwrap(), None);
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let first = store.lease_id(&lock, token(1)).await.unwrap().unwrap();
+
+    // Overwrites the lock's blob under a lease ID, keeps its counter, and returns the HTTP status.
     let write = async |id: &str, body: &'static str| {
         let metadata = container.send("HEAD", "nightly", "", "").await.headers;
         let kept = metadata.lines().find(|line| line.starts_with("x-ms-meta-tenure1")).unwrap();
         let headers = format!("x-ms-blob-type: BlockBlob\nx-ms-lease-id: {id}\n{kept}");
         container.send("PUT", "nightly", &headers, body).await.status
     };
+
+    // The first lease's ID works (201) until the release, and is then refused (412).
     assert_eq!(write(&first, "one").await, 201);
     assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), tenure_core::Reply::Released);
     assert_eq!(write(&first, "late").await, 412);
+
+    // During the next grant, only the new lease's ID works.
     assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     assert_eq!(store.lease_id(&lock, token(1)).await.unwrap(), None);
     assert_eq!(write(&first, "late").await, 412);

@@ -1,3 +1,8 @@
+//! Tests of locks that are leases on blobs. The metadata item `tenure1` of a lock's blob holds the
+//! nonce and the token of its last grant.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
+
 use std::pin::pin;
 
 use futures_lite::future::poll_once;
@@ -21,6 +26,8 @@ async fn a_lease_is_taken_kept_and_freed() {
     assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), BUSY);
     let held = Inspection::Held { token: Token::new(1), remaining: None, holder: None };
     assert_eq!(store.inspect(&lock).await.unwrap(), held);
+
+    // Only the holder's attempt renews and releases the lease.
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
@@ -28,6 +35,7 @@ async fn a_lease_is_taken_kept_and_freed() {
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
 
+    // The metadata names the nonce of attempt 2, whose bytes are all 02.
     let blob = container.send("HEAD", "nightly%20build", "", "").await;
     assert!(blob.headers.contains("x-ms-meta-tenure1: 02020202"), "{}", blob.headers);
 }
@@ -50,10 +58,14 @@ async fn a_broken_lease_is_gone() {
     let lock = name("nightly");
     let store = container.store().await;
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+
+    // During a break period, the holder cannot renew, and no other attempt can acquire.
     let slowly = "x-ms-lease-action: break\nx-ms-lease-break-period: 30";
     assert_eq!(container.send("PUT", "nightly?comp=lease", slowly, "").await.status, 202);
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), BUSY);
+
+    // After an immediate break, the lock is free.
     let at_once = "x-ms-lease-action: break\nx-ms-lease-break-period: 0";
     assert_eq!(container.send("PUT", "nightly?comp=lease", at_once, "").await.status, 202);
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
@@ -130,6 +142,7 @@ async fn an_overwritten_blob_without_a_counter_is_not_granted() {
     assert!(error.contains("32 zeros"), "{error}");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
 
+    // Restoring the counter, with a nonce of 32 zeros and the last token, repairs the lock.
     let again = format!("x-ms-meta-tenure1: {:032}:1", 0);
     assert_eq!(container.send("PUT", "nightly?comp=metadata", &again, "").await.status, 200);
     assert_eq!(execute(&store, &lock, acquire(3)).await.unwrap(), granted(3, 2));

@@ -1,3 +1,8 @@
+//! Tests of connecting, and of the errors and special responses of the services.
+//!
+//! `scripted` starts a fake server that gives the listed responses in order. Each response is a
+//! pair: the status line with any headers, and the body.
+
 use std::{sync::mpsc, time::Duration};
 
 use tenure_core::Failure;
@@ -52,7 +57,8 @@ async fn an_account_with_several_regions_for_writes_is_refused() {
     assert!(text.contains("several regions"), "{text}");
 }
 
-/// The responses of a well-configured account to the self-check.
+/// The responses of a well-configured account to the self-check: for a missing item, for the
+/// account's properties, and for the container's properties.
 const GOOD: [(&str, &str); 3] = [
     ("404 Not Found\r\nx-ms-gatewayversion: 2.0.0", "{}"),
     ("200 OK", r#"{"enableMultipleWriteLocations":false,"readableLocations":[{}]}"#),
@@ -63,6 +69,8 @@ const GOOD: [(&str, &str); 3] = [
 async fn an_emulator_that_ignores_conditions_is_refused() {
     let missing = ("404 Not Found", "{}");
     let created = ("201 Created\r\netag: 1", "{}");
+
+    // The last response accepts a conditional write that should have failed.
     let port = scripted(vec![missing, GOOD[1], GOOD[2], missing, created, created]).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
     let Err(ConnectError::Unsafe(text)) = RecordStore::connect(&url).await else { panic!() };
@@ -88,6 +96,7 @@ async fn throttling_and_clock_skew_are_temporary_refusals() {
 
 #[tokio::test]
 async fn unanswered_leader_reads_leave_a_connection_for_leases() {
+    // An empty response means that the server does not answer. There are four connections.
     let port = scripted([&GOOD[..], &[("", ""); 4]].concat()).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");
     let store = RecordStore::connect(&url).await.unwrap();
@@ -102,6 +111,8 @@ async fn unanswered_leader_reads_leave_a_connection_for_leases() {
 /// A client that reads only once, such as a job that does not wait, must see that the lease ended.
 #[tokio::test]
 async fn a_record_older_than_its_ttl_is_free() {
+    // The record was written at 08:00:00 (`_ts`) with a TTL of 30 s. The server's time in the two
+    // responses is 80 s and 91 s later. Only the second age is enough to count as expired.
     let written = r#"{"tenure":1,"token":"1","nonce":"07070707070707070707070707070707","term":"30000000","_ts":1797753600}"#;
     let responses = [
         ("200 OK\r\netag: 7\r\ndate: Sun, 20 Dec 2026 08:01:20 GMT", written),
@@ -146,6 +157,7 @@ async fn reads_carry_the_newest_session_token_of_each_partition() {
 
 #[tokio::test]
 async fn lagging_replica_is_not_taken_for_a_missing_item() {
+    // Substatus 1002 means that the replica has not caught up with the client's session.
     let lagging = ("404 Not Found\r\nx-ms-substatus: 1002", "{}");
     let port = scripted([&GOOD[..], &[lagging, lagging]].concat()).await;
     let url = format!("cosmos+http://:a2V5@127.0.0.1:{port}/d/c");

@@ -1,3 +1,5 @@
+//! Tests of fences, both on their own and inside the items that `change` writes.
+
 use tenure_cosmos::serde_json::{Map, Value};
 use tenure_store::{FenceError, Store as _};
 
@@ -32,10 +34,14 @@ async fn an_item_rejects_a_change_with_a_stale_token() {
         };
         store.change("order-7", token(number), set_sum).await
     };
+
+    // Token 33 writes twice, and is rejected once token 34 has touched the item.
     pay(33, 1).await.unwrap();
     pay(33, 2).await.unwrap();
     store.change("order-7", token(34), |_| {}).await.unwrap();
     assert_stale(pay(33, 3).await, 33, 34);
+
+    // The item has the last accepted sum, and a `ttl` of -1 (never expires) until one is set.
     let mut seen = None;
     let read_and_set_ttl = |order: &mut Map<String, Value>| {
         seen = Some((order["sum"].clone(), order["ttl"].clone()));

@@ -1,3 +1,7 @@
+//! Tests of leases, most of which run on both Cosmos DB and Table Storage.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
+
 use std::{pin::pin, time::Duration};
 
 use futures_lite::future::poll_once;
@@ -16,6 +20,8 @@ async fn a_lease_is_taken_kept_and_freed() {
         let lock = name("nightly build");
         assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
         assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+
+        // Both clients see that the lock is held with token 1.
         for store in [&store, &other] {
             let busy = execute(store, &lock, acquire(2)).await.unwrap();
             let Reply::Busy { retry_after: Some(left), holder } = busy else { panic!("{busy:?}") };
@@ -26,11 +32,15 @@ async fn a_lease_is_taken_kept_and_freed() {
             matches!(inspection, Inspection::Held { token, .. } if token == Token::new(1)),
             "{inspection:?}"
         );
+
+        // The holder's nonce works from either client, and another nonce does not.
         assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
         assert_eq!(execute(&other, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
         assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
         assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
         assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1), "asked again");
+
+        // After the release, the next grant has the next token.
         assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
         assert_eq!(other.inspect(&lock).await.unwrap(), Inspection::Free);
         assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), granted(2, 2));
@@ -38,7 +48,7 @@ async fn a_lease_is_taken_kept_and_freed() {
     }
 }
 
-/// Checks D6: the holder's TTL counts, not that of the client that waits.
+/// Checks that a waiter waits out the TTL in the holder's record, not its own TTL (D6).
 #[tokio::test]
 async fn a_dead_holders_lock_is_reclaimed_after_its_recorded_ttl() {
     for collection in TestCollection::in_each().await {
@@ -72,6 +82,8 @@ async fn a_grant_with_a_lost_reply_can_be_repeated_or_released() {
             let lock = name(lock);
             execute(&store, &lock, acquire(9)).await.unwrap();
             execute(&store, &lock, release(9)).await.unwrap();
+
+            // The connection is cut once the server has answered the acquire.
             proxy.hold(true);
             let answered = proxy.answered();
             tokio::select! {

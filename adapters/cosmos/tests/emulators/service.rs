@@ -42,6 +42,7 @@ impl TestCollection {
         collection
     }
 
+    /// Names a new collection on the server in `shared`, which `start` starts if none is running.
     fn on(shared: &Mutex<Weak<Server>>, start: fn() -> Server, scheme: &'static str) -> Self {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("test{}", COUNT.fetch_add(1, Ordering::Relaxed));

@@ -1,4 +1,4 @@
-//! The login in the option files of the `mysql` client.
+//! Reads the user and password from the option files of the `mysql` client, such as `~/.my.cnf`.
 
 use std::{
     fs, io,
@@ -10,22 +10,24 @@ pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Longer files are not read.
 const MAX_LEN: u64 = 1 << 20;
-/// Bounds files that include each other.
+/// The most files that are read, which bounds files that include each other.
 const MAX_FILES: usize = 256;
 /// How many skipped files or lines an error mentions.
 const MAX_SKIPPED_SHOWN: usize = 3;
+/// The groups of an option file that apply to the client.
 const GROUPS: [&str; 5] = ["client", "client-server", "client-mariadb", "mysql", "mariadb-client"];
 
 /// Where the client looks for its options.
 #[derive(Clone)]
 pub(super) struct OptionFiles {
-    /// In the client's order.
+    /// The files, in the order in which the client reads them.
     paths: Vec<PathBuf>,
     home: Option<PathBuf>,
     /// Each group is also read with this after its name.
     suffix: String,
 }
 
+/// The login that has been found so far, and the state of reading the files.
 #[derive(Default)]
 pub(super) struct Login {
     pub(super) user: Option<String>,
@@ -34,8 +36,9 @@ pub(super) struct Login {
     origin: Option<String>,
     /// What was skipped, and why. It is no error, since the login may not need these files.
     skipped: Vec<String>,
-    /// The file that is being read, after those that include it.
+    /// The chain of includes that is being read. The current file is last.
     open: Vec<PathBuf>,
+    /// How many files have been opened.
     files: usize,
 }
 
@@ -80,6 +83,7 @@ impl OptionFiles {
         text
     }
 
+    /// Reads the file at `path` into `login`, unless that file is already being read.
     fn include(&self, path: &Path, login: &mut Login) {
         let in_home = self.home.as_ref().zip(path.strip_prefix("~").ok());
         let path = in_home.map_or_else(|| path.to_owned(), |(home, rest)| home.join(rest));
@@ -137,11 +141,13 @@ impl OptionFiles {
 }
 
 impl Login {
+    /// Returns whether the password is meant for `user`: the files name that user, or none.
     pub(super) fn is_for(&self, user: Option<&str>) -> bool {
         self.user.is_none() || self.user.as_deref() == user
     }
 
-    /// MariaDB accepts any unambiguous start of a name, and MySQL has the alias `password1`.
+    /// Records an option if it is the user or the password. MariaDB accepts any unambiguous start
+    /// of an option's name, and MySQL has the alias `password1`.
     fn set(&mut self, name: &str, value: String, origin: &str) {
         let name = name.to_ascii_lowercase().replace('_', "-");
         let name = name.trim_start_matches("loose-");

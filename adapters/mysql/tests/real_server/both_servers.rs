@@ -1,4 +1,7 @@
-//! Tests that also run on MySQL, when `TENURE_TEST_MYSQL` names its `bin` folder.
+//! Tests that run on MariaDB, and on MySQL when `TENURE_TEST_MYSQL` names its `bin` folder.
+//!
+//! `GET_LOCK` names are server-wide, but each database has its own table of token counters. So a
+//! name must be *counted* in only one database, or its tokens could go back.
 
 mod admin;
 mod errors;
@@ -34,13 +37,14 @@ fn get_lock_url(server: &Server, login: &str, database: &str) -> String {
 }
 
 /// Acquires and releases `lock`, and returns the token.
-async fn cycle(store: &impl Store, lock: &str) -> Result<u64, StoreError> {
+async fn use_once(store: &impl Store, lock: &str) -> Result<u64, StoreError> {
     let reply = execute(store, &name(lock), acquire(1)).await?;
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
     execute(store, &name(lock), release(1)).await.unwrap();
     Ok(token.get())
 }
 
+/// Checks that `error` is a permanent refusal whose message contains `words`.
 fn assert_refused(error: &StoreError, words: &str) {
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None }, "{error}");
     assert!(error.to_string().contains(words), "{error}");
@@ -51,11 +55,14 @@ async fn the_self_check_works_while_another_connection_sends_binary_data() {
     let (server, mut admin) = server(&["--log-bin=log", "--sync-binlog=1"]).await;
     let url = url(server.port(), "one");
     init(&url).await.unwrap();
+
+    // Another connection waits in a statement with a 4-byte character while the stores connect.
     admin.query_drop("DO GET_LOCK('gate', 0)").await.unwrap();
     let mut other = client(&url).await;
     let id = other.id();
     let waiting = other.query_drop("SELECT GET_LOCK('gate', 60), '\u{1f512}'");
     let (waited, ()) = tokio::join!(waiting, async {
+        // Column 0 of the process list is the connection's ID, and column 6 is its state.
         let waits =
             |row: &Row| row.get(0) == Some(id) && row.get(6) == Some(Some("User lock".to_owned()));
         in_time(async {
@@ -76,7 +83,7 @@ async fn a_get_lock_name_is_counted_in_one_database_only() {
     let (server, mut admin) = server(&[]).await;
     let [one, two] = ["one", "two"].map(|database| get_lock_url(&server, "root", database));
     init(&one).await.unwrap();
-    // It connects before the second counter exists.
+    // The first store connects before the second counter table exists.
     let first = MySqlGetLockStore::connect(&one).await.unwrap();
     init(&two).await.unwrap();
     let second = MySqlGetLockStore::connect(&two).await.unwrap();
@@ -84,23 +91,25 @@ async fn a_get_lock_name_is_counted_in_one_database_only() {
     let scope = second.scope().unwrap();
     assert!(scope.contains("`two`") && scope.contains("`one`"), "{scope}");
 
-    assert_eq!(cycle(&first, "a").await.unwrap(), 1);
-    assert_eq!(cycle(&second, "b").await.unwrap(), 1);
-    assert_refused(&cycle(&second, "a").await.unwrap_err(), "database `one`");
-    assert_refused(&cycle(&first, "b").await.unwrap_err(), "database `two`");
-    assert_eq!(cycle(&first, "a").await.unwrap(), 2, "the refusal left nothing behind");
+    // Each name belongs to the database that counted it first, and the other one refuses it.
+    assert_eq!(use_once(&first, "a").await.unwrap(), 1);
+    assert_eq!(use_once(&second, "b").await.unwrap(), 1);
+    assert_refused(&use_once(&second, "a").await.unwrap_err(), "database `one`");
+    assert_refused(&use_once(&first, "b").await.unwrap_err(), "database `two`");
+    assert_eq!(use_once(&first, "a").await.unwrap(), 2, "the refusal left nothing behind");
     let third = MySqlGetLockStore::connect(&two).await.unwrap();
     let [finding] = &third.guarantees().findings[..] else { panic!("{third:?}") };
     assert!(finding.text.contains("`one`"), "{finding}");
 
-    // An earlier release has counted the name in both.
+    // If an older release has counted the name in both, it is refused until one row is deleted.
     let copy = "INSERT IGNORE INTO two.tenure_v1_counter SELECT * FROM one.tenure_v1_counter";
     admin.query_drop(copy).await.unwrap();
-    assert_refused(&cycle(&third, "a").await.unwrap_err(), "database `one`");
+    assert_refused(&use_once(&third, "a").await.unwrap_err(), "database `one`");
     admin.query_drop("DELETE FROM one.tenure_v1_counter").await.unwrap();
-    assert_eq!(cycle(&third, "a").await.unwrap(), 3);
+    assert_eq!(use_once(&third, "a").await.unwrap(), 3);
 
-    // `init` adds no counter beside one that is in use, except for the lease table's sake.
+    // For `GET_LOCK`, `init` refuses to add a counter table beside one that is in use. For leases,
+    // it works in every database.
     init(&one).await.unwrap();
     let refused = init(&get_lock_url(&server, "root", "three")).await;
     let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
@@ -113,20 +122,22 @@ async fn a_get_lock_name_is_counted_in_one_database_only() {
         let leases = MySqlStore::connect(&url).await.unwrap();
         assert_eq!(leases.guarantees().findings, []);
         assert!(leases.scope().unwrap().contains(database));
-        assert_eq!(cycle(&leases, "a").await.unwrap(), 1);
+        assert_eq!(use_once(&leases, "a").await.unwrap(), 1);
     }
 
-    // A database's name is data.
+    // A database's name is quoted in statements, and escaped in messages.
     admin.query_drop("CREATE DATABASE `a``; b\u{1b}`").await.unwrap();
     let odd = url(server.port(), "a%60;%20b%1B");
     init(&odd).await.unwrap();
-    cycle(&MySqlGetLockStore::connect(&odd).await.unwrap(), "c").await.unwrap();
-    assert_refused(&cycle(&first, "c").await.unwrap_err(), "a`; b\\u{1b}");
+    use_once(&MySqlGetLockStore::connect(&odd).await.unwrap(), "c").await.unwrap();
+    assert_refused(&use_once(&first, "c").await.unwrap_err(), "a`; b\\u{1b}");
 }
 
 #[tokio::test]
 async fn users_with_least_privileges_notice_each_others_counter_when_they_contend() {
     let (server, mut admin) = server(&[]).await;
+
+    // Each database gets a user with exactly the privileges that the README lists.
     let readme = include_str!("../../README.md");
     let grants = readme.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
     let mut stores = Vec::new();
@@ -153,9 +164,9 @@ async fn users_with_least_privileges_notice_each_others_counter_when_they_conten
 
     // A counter that is visible but not readable does not stop other locks.
     admin.query_drop("GRANT INSERT ON one.tenure_v1_counter TO two").await.unwrap();
-    cycle(second, "b").await.unwrap();
+    use_once(second, "b").await.unwrap();
     admin.query_drop("GRANT SELECT ON one.tenure_v1_counter TO two").await.unwrap();
-    assert_refused(&cycle(second, "a").await.unwrap_err(), "database `one`");
+    assert_refused(&use_once(second, "a").await.unwrap_err(), "database `one`");
 }
 
 #[tokio::test]

@@ -125,6 +125,8 @@ async fn replicas_lower_the_guarantee_and_are_refused_themselves() {
     let store = MySqlStore::connect(&url).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::Impossible);
 
+    // Once a replica follows, it is refused, and the primary reports that a failover may lose
+    // locks.
     let replica = mariadb::start(&["--server-id=2"]).unwrap();
     let mut admin = follow(&primary, &replica).await;
     for text in refusal(&server_url(&replica)).await {
@@ -135,6 +137,7 @@ async fn replicas_lower_the_guarantee_and_are_refused_themselves() {
     })
     .await;
 
+    // A stopped replica is still refused, until its replication is reset.
     admin.query_drop("STOP SLAVE").await.unwrap();
     let [text, _] = refusal(&server_url(&replica)).await;
     assert!(text.contains("RESET REPLICA ALL"), "{text}");

@@ -93,6 +93,7 @@ pub(crate) async fn client(url: &str) -> Conn {
     Conn::new(opts).await.unwrap()
 }
 
+/// Converts a statement's values to parameters of the plain client.
 pub(crate) fn parameters(statement: &Statement<'_>) -> Vec<mysql_async::Value> {
     let values = statement.values().map(|value| match value {
         Value::Integer(number) => number.into(),

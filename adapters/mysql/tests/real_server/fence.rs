@@ -14,6 +14,7 @@ use crate::{
     database::Database,
 };
 
+/// Returns the offered token and the fence's highest token. Panics unless the token was stale.
 fn stale(result: Result<impl Debug, FenceError>) -> (u64, u64) {
     match result {
         Err(FenceError::Stale(stale)) => (stale.offered.get(), stale.highest.get()),
@@ -29,16 +30,19 @@ async fn no_older_holder_writes_after_a_newer_was_installed() {
     let mut client = database.client().await;
     client.query_drop(ORDERS).await.unwrap();
 
+    // The holder of token 33 writes. Its token may be admitted more than once.
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     fence::admit(&mut tx, b"orders", token(33)).await.unwrap();
     fence::admit(&mut tx, b"orders", token(33)).await.unwrap();
     tx.query_drop("INSERT INTO orders VALUES (33)").await.unwrap();
     tx.commit().await.unwrap();
 
+    // The next holder installs token 34.
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     fence::install(&mut tx, b"orders", token(34)).await.unwrap();
     tx.commit().await.unwrap();
 
+    // Token 33 is now rejected, and the fence of another resource is not affected.
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     assert_eq!(stale(fence::admit(&mut tx, b"orders", token(33)).await), (33, 34));
     assert_eq!(stale(fence::install(&mut tx, b"orders", token(33)).await), (33, 34));
@@ -121,6 +125,8 @@ async fn plain_sql_has_the_same_fence() {
     let database = Database::new().await;
     let mut client = database.client().await;
     let store = database.store().await;
+
+    // Admits a token in plain SQL, and returns whether it was accepted.
     let mut admit = async |offered: u32| {
         let raise = format!(
             "INSERT INTO tenure_v1_fence (key_hash, name, token)
@@ -131,6 +137,8 @@ async fn plain_sql_has_the_same_fence() {
         let verdict = format!("SELECT LAST_INSERT_ID() = {offered}");
         client.query_first::<bool, _>(verdict).await.unwrap().unwrap()
     };
+
+    // Plain SQL and the store each see the token that the other has installed.
     assert!(admit(34).await);
     assert_eq!(stale(store.fences().unwrap().admit("größe".as_bytes(), token(33)).await), (33, 34));
     store.fences().unwrap().install("größe".as_bytes(), token(35)).await.unwrap();

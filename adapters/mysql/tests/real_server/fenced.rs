@@ -1,4 +1,7 @@
-//! The statements of a fenced transaction. Python's tests run them through the ORMs.
+//! Tests the statements of a fenced transaction. Python's tests run them through the ORMs.
+//!
+//! The stage `Install` raises the fence in a transaction of its own. The stage `Work` checks the
+//! fence before the caller's block of code runs.
 
 use std::{slice, time::Duration};
 
@@ -10,7 +13,10 @@ use crate::{
     database::Database,
 };
 
-/// Runs the statements of one transaction, and returns the step that follows them. It stays open.
+/// Begins a transaction with the token `number`, runs the fence's statements, and leaves it open.
+///
+/// Returns what the caller would do next: run its `block`, `commit`, `install` the token first, or
+/// retry because the fence's row is `blocked`.
 async fn attempt(client: &mut Conn, stage: Stage, number: u64) -> Result<&'static str, Error> {
     let claim = Claim { name: b"orders", token: token(number) };
     let call = Call {
@@ -56,9 +62,10 @@ async fn attempt(client: &mut Conn, stage: Stage, number: u64) -> Result<&'stati
 async fn tokens_are_compared_exactly() {
     let database = Database::new().await;
     let mut client = database.client().await;
-    // These are one number in floating point.
+    // These two tokens would be equal if they were compared as floating-point numbers.
     let (older, newer) = (1 << 62, (1 << 62) + 1);
 
+    // Work cannot start before a token is installed.
     assert_eq!(attempt(&mut client, Stage::Work, older).await, Ok("install"));
     client.query_drop("ROLLBACK").await.unwrap();
     for number in [older, newer] {
@@ -66,6 +73,7 @@ async fn tokens_are_compared_exactly() {
         client.query_drop("COMMIT").await.unwrap();
     }
 
+    // Both stages reject the older token, and only the newer one may run its block.
     for stage in [Stage::Install, Stage::Work] {
         let outcome = attempt(&mut client, stage, older).await;
         assert!(matches!(outcome, Err(Error::Stale { .. })), "{outcome:?}");
@@ -82,6 +90,8 @@ async fn a_wait_is_short_and_leaves_the_timeout_of_the_session() {
     assert_eq!(attempt(&mut old, Stage::Install, 33).await, Ok("commit"));
     client.query_drop("SET innodb_lock_wait_timeout = 777").await.unwrap();
 
+    // The open transaction blocks the install. The session's own timeout of 777 s is neither used
+    // nor changed.
     assert_eq!(in_time(attempt(&mut client, Stage::Install, 34)).await, Ok("blocked"));
     let own = client.query_first("SELECT @@innodb_lock_wait_timeout").await.unwrap();
     assert_eq!(own, Some(777));

@@ -21,10 +21,12 @@ use crate::{
     database::{self, Database, parameters},
 };
 
+/// Returns the reply that grants attempt `number` a session lock with this token.
 fn held(number: u8, token_number: u64) -> Reply {
     Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Session }
 }
 
+/// Returns the refusal of a lock that is held with the token `holder`. 0 means an unknown token.
 fn busy(holder: u64) -> Reply {
     Reply::Busy { retry_after: None, holder: Token::new(holder) }
 }
@@ -44,7 +46,8 @@ impl Database {
     }
 }
 
-/// Calls a lock function from a plain client, and returns its result.
+/// Calls a lock function from a plain client, and returns its result. `GET_LOCK` returns 1 if it
+/// got the lock, and 0 if the lock is busy.
 async fn call(client: &mut Conn, function: &str, name: &str) -> Option<i64> {
     let lock = UserLock::of(name.as_bytes()).to_string();
     client.exec_first(format!("SELECT {function}"), (lock,)).await.unwrap().unwrap()
@@ -54,6 +57,7 @@ const GET_LOCK: &str = "GET_LOCK(?, 0)";
 const RELEASE_LOCK: &str = "RELEASE_LOCK(?)";
 const HOLDER: &str = "IS_USED_LOCK(?)";
 
+/// Waits until no session holds the lock.
 async fn becomes_free(client: &mut Conn, name: &str) {
     in_time(async {
         while call(client, HOLDER, name).await.is_some() {
@@ -84,6 +88,7 @@ async fn a_lock_is_taken_kept_and_freed() {
     };
     assert_eq!(token, Token::new(1));
 
+    // Only the holder's attempt renews and releases the lock. The next grant has the next token.
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
@@ -100,6 +105,8 @@ async fn excludes_a_plain_client_that_locks_the_same_name() {
     let hashed = "CONCAT('tenure:', LEFT(SHA2('Nächtlich', 256), 56))";
     for (name, sql) in [("nightly", "'nightly'"), ("Nächtlich", hashed)] {
         let lock = crate::asking::name(name);
+
+        // The plain client's lock keeps the store out.
         let get_lock = format!("SELECT GET_LOCK({sql}, 0)");
         assert_eq!(client.query_first(get_lock).await.unwrap(), Some(1));
         assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), busy(0));
@@ -108,6 +115,8 @@ async fn excludes_a_plain_client_that_locks_the_same_name() {
         };
         let release_lock = format!("SELECT RELEASE_LOCK({sql})");
         assert_eq!(client.query_first(release_lock).await.unwrap(), Some(1));
+
+        // The store's lock keeps the plain client out.
         assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), held(1, 1));
         assert_eq!(call(&mut client, GET_LOCK, name).await, Some(0));
         execute(&store, &lock, release(1)).await.unwrap();
@@ -139,6 +148,8 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let store = database.get_lock().await;
     let text = database.lock("a");
     let mut client = database.client().await;
+
+    // Each round polls the acquire once more before dropping it.
     for polls in 0..40 {
         let lock = name(&text);
         let mut acquiring = Box::pin(execute(&store, &lock, acquire(1)));

@@ -42,6 +42,8 @@ async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     execute(&store, &lock, acquire(1)).await.unwrap();
     let connections = proxy.connections();
     let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+
+    // The value is one byte over the limit. Without that byte it is accepted.
     let value = vec![0xff; 1_000_001];
     let error = leaders.proclaim(&lock, leader, &value).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });

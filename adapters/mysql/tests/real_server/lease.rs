@@ -68,8 +68,12 @@ async fn acquire_during_grant_to(number: u8) -> Reply {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
+
+    // An earlier grant and its release create the lock's row.
     execute(&store, &lock, acquire(9)).await.unwrap();
     execute(&store, &lock, release(9)).await.unwrap();
+
+    // The second grant commits only once the acquire is waiting for the row.
     let mut client = database.client().await;
     let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
     tx.exec_drop(

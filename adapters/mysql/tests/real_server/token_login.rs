@@ -25,6 +25,7 @@ fn send(stream: &mut impl Write, number: u8, body: &[u8]) -> io::Result<()> {
     )
 }
 
+/// Reads a short packet, and returns its body.
 fn receive(stream: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut head = [0; 4];
     stream.read_exact(&mut head)?;
@@ -32,14 +33,18 @@ fn receive(stream: &mut impl Read) -> io::Result<Vec<u8>> {
     stream.read_exact(&mut body).map(|()| body)
 }
 
-/// Refuses one login, and returns the password.
+/// Refuses one login, and returns the password that the client sent.
 fn serve(listener: TcpListener, config: Arc<ServerConfig>) -> io::Result<Vec<u8>> {
     let (mut stream, _) = listener.accept()?;
+
+    // The client answers the greeting with a request for TLS, and then sends its login.
     send(&mut stream, 0, GREETING)?;
     receive(&mut stream)?;
     let mut stream =
         StreamOwned::new(ServerConnection::new(config).map_err(io::Error::other)?, stream);
     receive(&mut stream)?;
+
+    // Ask for the password in clear text, and answer with error 1045.
     send(&mut stream, 3, b"\xfemysql_clear_password\0")?;
     let password = receive(&mut stream)?;
     send(&mut stream, 5, b"\xff\x15\x04#28000Access denied").map(|()| password)
@@ -61,6 +66,8 @@ async fn the_token_is_sent_only_with_the_option_and_to_a_verified_server() {
             .unwrap(),
     );
     let ca = format!("ssl-ca={}", ca.path().display());
+
+    // Each case is the URL's options, whether the password is sent, and a part of the error.
     for (options, is_sent, words) in [
         (format!("{ca}&enable-cleartext-plugin=true"), true, "Access denied"),
         (ca, false, "add enable-cleartext-plugin=true"),

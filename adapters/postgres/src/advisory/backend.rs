@@ -1,3 +1,5 @@
+//! Executes the requests for advisory locks on the sessions of a [`Pool`].
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Failure, Leader, Promise, ReadToken, Reply, RequestKind, StaleToken, Token};
@@ -25,8 +27,8 @@ use super::{
 };
 use crate::acquire_limit::AcquireLimit;
 
-/// The most non-blocking acquires in flight. Renewals share their sessions, and a renewal that times
-/// out behind them ends every lock of its session.
+/// The most non-blocking acquires in flight. Renewals use the same sessions, and a renewal that
+/// times out behind too many acquires ends every lock of its session.
 const MAX_TRIES: usize = 64;
 
 /// The advisory locks of one database.
@@ -42,6 +44,7 @@ impl Backend {
         Self { pool, gates: Gates::default(), tries: AcquireLimit::new(MAX_TRIES) }
     }
 
+    /// Executes one request. `shared` selects a reader's lock instead of an exclusive one.
     pub(super) async fn execute(&self, call: Call<'_>, shared: bool) -> Result<Reply, StoreError> {
         let attempt =
             Attempt { key: Key::of(call.lock.as_bytes()), nonce: call.request.nonce(), shared };
@@ -70,6 +73,7 @@ impl Backend {
         attempt: Attempt,
         block: bool,
     ) -> Result<Reply, StoreError> {
+        // A repeated acquire returns the grant of the first one, if it has one by now.
         let Some(pending) = self.pool.begin(attempt) else {
             return match self.pool.holding(attempt) {
                 Some(Holding { token, .. }) => Ok(granted(token, attempt)),
@@ -80,6 +84,8 @@ impl Backend {
             return self.send_acquire(call, attempt, &pending, Mode::Try).await;
         }
 
+        // Queue behind this store's other waiters for the lock, so that only one waits at the
+        // server.
         let begun = Instant::now();
         let ticket = self.gates.ticket(attempt.key.number());
         let limit = call.time_left.map(|time_left| within(Some(time_left), time_left));
@@ -91,6 +97,7 @@ impl Backend {
             },
         };
 
+        // If no session is ready for a wait, first try without waiting.
         if !self.pool.can_wait() {
             let tried = self.send_acquire(call, attempt, &pending, Mode::Try).await?;
             if !matches!(tried, Reply::Busy { .. }) {
@@ -101,6 +108,7 @@ impl Backend {
         self.send_acquire(&Call { time_left, ..*call }, attempt, &pending, Mode::Wait).await
     }
 
+    /// Sends an acquire on one of the pool's sessions, and records its outcome in `pending`.
     async fn send_acquire(
         &self,
         call: &Call<'_>,
@@ -130,7 +138,8 @@ impl Backend {
 
         match locked {
             Ok(Locked::Granted { token, backend, .. }) => {
-                // The token may be from a block that an earlier request reserved.
+                // The token may come from a range that an earlier request reserved, so that
+                // request's commit must have been replicated too.
                 connection.session.check_replicated()?;
                 let connection = Arc::clone(connection);
                 let notices = call.notices.clone();

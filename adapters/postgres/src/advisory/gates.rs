@@ -1,3 +1,6 @@
+//! Queues this store's waiters for each advisory lock. A *gate* is a fair mutex for one lock, and
+//! only the waiter that holds it waits at the server.
+
 use std::sync::{Arc, Mutex as StdMutex};
 
 use foldhash::HashMap;
@@ -20,6 +23,7 @@ pub(crate) struct Ticket<'a> {
 }
 
 impl Gates {
+    /// Returns a ticket for the queue of the advisory lock with this number.
     pub(crate) fn ticket(&self, number: i64) -> Ticket<'_> {
         let mut gates = locked(&self.by_number);
         let gate = Arc::clone(gates.entry(number).or_default());

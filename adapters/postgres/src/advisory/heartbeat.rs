@@ -1,5 +1,5 @@
-//! Notices within [`MAX_DETECTION`] that a session with locks is cut off, however rarely their
-//! holders probe it.
+//! Pings each session that holds locks, so that a broken connection is detected within
+//! [`MAX_DETECTION`], however rarely the holders renew.
 
 use std::{
     pin::pin,
@@ -10,6 +10,7 @@ use std::{
 use tenure_support::sql::silence::MAX_DETECTION;
 use tokio::time::{Instant, sleep, timeout};
 
+/// The time from one ping to the next.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The last part of a ping's timeout. It has its own timer, so that a process that was suspended
@@ -34,7 +35,8 @@ pub(super) async fn run<S: Sessions>(sessions: Weak<S>, session: Weak<S::Session
         sleep(INTERVAL.saturating_sub(round_trip)).await;
         let Some((sessions, session)) = sessions.upgrade().zip(session.upgrade()) else { return };
 
-        // The silence counts from when the previous ping was sent.
+        // The server may have been cut off ever since the previous ping was sent. So the time since
+        // then and both waits together must not exceed `MAX_DETECTION`.
         let wait = MAX_DETECTION.saturating_sub(INTERVAL.max(round_trip) + LAST_WAIT);
         let sent = Instant::now();
         let mut ping = pin!(sessions.ping(&session));

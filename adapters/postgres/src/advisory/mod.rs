@@ -1,3 +1,5 @@
+//! The store that uses advisory locks, which last as long as their session.
+
 mod backend;
 mod gates;
 mod heartbeat;

@@ -1,3 +1,5 @@
+//! The sessions on which advisory locks are held, and the choice of a session for each attempt.
+
 use std::{
     fmt,
     sync::{
@@ -35,7 +37,7 @@ use crate::{
 /// The most sessions that uncontended locks share.
 const MAX_SHARED: usize = 4;
 
-/// The number of requests in flight on every session at which another is opened.
+/// Another session is opened once every session has this many requests in flight.
 const GROW_THRESHOLD: usize = 8;
 
 /// The most sessions that are kept open without holding a lock.
@@ -43,9 +45,10 @@ const MAX_IDLE: usize = 2;
 
 /// The sessions that hold locks, and the state of each attempt.
 ///
-/// Advisory locks are reentrant within a session. So a lock is requested in a session only if that
-/// holds no lock of the same [`family`](advisory::family), and has no request for one in flight. A
-/// family stays assigned to its session until the server confirms the release, or the session ends.
+/// A lock's [`family`](advisory::family) is a number derived from its key, which other locks may
+/// share. Advisory locks are reentrant within a session. So a lock is requested in a session only
+/// if that session holds no lock of the same family, and has no request for one in flight. A family
+/// stays assigned to its session until the server confirms the release, or the session ends.
 pub(crate) struct Pool {
     address: Address,
     runtime: Handle,
@@ -70,6 +73,7 @@ struct State {
     slots: HashMap<Attempt, Slot>,
 }
 
+/// A session of the pool, and what it is being used for.
 struct Entry {
     connection: Arc<LockConnection>,
     /// The families of the locks that it holds or may hold, each with its holder's grace period.
@@ -95,7 +99,7 @@ enum Slot {
     Begun,
     /// The request has been sent on this session.
     Sent(Arc<LockConnection>),
-    /// It was undone while its request was in flight.
+    /// The attempt was cancelled while its request was in flight on this session.
     Undone(Arc<LockConnection>),
     /// The session holds the lock.
     Held(Holding),
@@ -106,6 +110,7 @@ enum Slot {
 pub(crate) struct Holding {
     pub(crate) connection: Arc<LockConnection>,
     pub(crate) token: Token,
+    /// The process ID of the server's backend that holds the lock.
     pub(crate) backend: i64,
     pub(crate) notices: Notices,
     /// Whether its last probe has had no reply.

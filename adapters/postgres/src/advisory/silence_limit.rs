@@ -1,4 +1,5 @@
-//! The time after which the server ends the session of a client whose machine does not answer.
+//! Sets a session's *silence limit*: the time after which the server ends the session of a client
+//! whose machine does not answer. It must outlast the grace period of each of the session's locks.
 
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use tokio::sync::Mutex;
 
 use crate::{errors::statement_failed, session::Session};
 
-/// The highest `tcp_keepalives_idle` that Linux accepts. There, `tcp_user_timeout` decides anyway.
+/// The highest `tcp_keepalives_idle` that Linux accepts. The cap does not shorten the limit there,
+/// because `tcp_user_timeout` takes precedence.
 const MAX_IDLE_SECONDS: u64 = 32_767;
 
 /// One session's limit. It is `None` while the server has not confirmed a change.
@@ -35,9 +37,13 @@ impl SilenceLimit {
     ) -> Result<(), StoreError> {
         let mut current = self.0.lock().await;
         let limit = silence::limit(MAX_DETECTION, longest_grace());
+
+        // The limit stays `None` if this is cancelled or fails before the server confirms the
+        // change.
         if current.take() != Some(limit) {
-            // If this end gave up first, it would answer the server with a reset once the network
-            // is back, and so free the locks during the grace period.
+            // Give the client's socket the same timeout. If it gave up first, it would answer the
+            // server with a reset once the network is back, and so free the locks during the grace
+            // period.
             session.user_timeout.set(limit);
             let set = session.client().batch_execute(&statement(limit)).await;
             set.map_err(|error| statement_failed(session.address(), &error))?;
@@ -51,6 +57,8 @@ impl SilenceLimit {
 /// Keepalives are not sent while data is unacknowledged, so that case has its own timeout.
 fn statement(limit: Duration) -> String {
     let seconds = limit.as_secs();
+
+    // After `idle` seconds, the server sends `count` keepalives, `interval` seconds apart.
     let interval = 5;
     let count = 3;
     let idle = seconds.saturating_sub(interval * count).min(MAX_IDLE_SECONDS);

@@ -1,4 +1,4 @@
-//! The error of a fenced transaction.
+//! The error of a fenced transaction. Its *block* is the caller's closure that runs inside it.
 
 use std::{error::Error, fmt};
 
@@ -66,7 +66,7 @@ impl FencedError {
     }
 }
 
-/// Names the lock in a message.
+/// Returns `message`, preceded by the name of the claim's lock if there is one.
 pub(super) fn about(claim: Option<&Claim<'_>>, message: impl fmt::Display) -> String {
     let name = claim.and_then(|claim| tenure_store::LockName::new(claim.name).ok());
     name.map_or_else(|| message.to_string(), |name| format!("lock \"{name}\": {message}"))

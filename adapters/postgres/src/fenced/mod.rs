@@ -1,4 +1,7 @@
-//! A fenced transaction as one call, on the application's own client.
+//! Runs a fenced transaction as one call, on the application's own client.
+//!
+//! The *block* is the caller's closure that runs inside the transaction. A *claim* is the name of a
+//! fence and the lease's token for it. The calls of one lease wait for each other in a queue.
 
 mod error;
 mod transaction;
@@ -24,7 +27,7 @@ pub trait FencedLease: Sync {
     /// Returns the TTL.
     fn ttl(&self) -> Duration;
 
-    /// Returns the one queue of this lease.
+    /// Returns the queue in which this lease's fenced transactions wait. It is always the same one.
     fn queue(&self) -> FencedQueue;
 
     /// Reads the clock, and returns why the lease is lost, if it is.
@@ -42,7 +45,7 @@ struct OpenBlock {
 }
 
 tokio::task_local! {
-    /// From the outermost to the innermost.
+    /// The blocks that the current task is running, from the outermost to the innermost.
     static OPEN_BLOCKS: Vec<OpenBlock>;
 }
 
@@ -132,6 +135,8 @@ impl<'a> Fenced<'a> {
             is_in_test_transaction: false,
         };
 
+        // Each pass is one transaction. Earlier ones install the token or are rolled back and
+        // retried, and the last one runs the block.
         let mut progress = self.first_stage(&call);
         loop {
             self.check()?;

@@ -14,8 +14,8 @@ use tokio_postgres::{
 
 use super::error::FencedError;
 
-/// The client does not tell whether it is in a transaction. In a simple query, these times are equal
-/// only if it began its own.
+/// Selects whether no transaction is open, which the client library does not tell. In a simple
+/// query, the two times are equal only if the query began a transaction of its own.
 const IS_OUTSIDE_TRANSACTION: &str = "SELECT transaction_timestamp() = statement_timestamp()";
 
 /// What to do with a transaction whose statements have all been answered.
@@ -26,7 +26,7 @@ pub(super) enum Next {
     RollBackAndContinue(Progress),
 }
 
-/// Begins a transaction, unless one is open.
+/// Begins a transaction. Fails if the client already has one open.
 pub(super) async fn begin<'c>(
     client: &'c mut Client,
     isolation: Option<IsolationLevel>,
@@ -46,7 +46,7 @@ pub(super) async fn begin<'c>(
         Err(error) => return Err(error.into()),
     };
     if !is_outside {
-        // Dropping it would roll the application's transaction back.
+        // Dropping `transaction` would roll the application's own transaction back.
         mem::forget(transaction);
         return Err(FencedError::new(dialect::Error::AlreadyOpen, call.claims, None));
     }
@@ -111,6 +111,7 @@ fn is_true(message: &SimpleQueryMessage) -> bool {
     matches!(message, SimpleQueryMessage::Row(row) if row.get(0) == Some("t"))
 }
 
+/// Returns the error's SQLSTATE, or an empty text if it has none.
 fn state_of(error: &Error) -> &str {
     error.code().map_or("", |state| state.code())
 }

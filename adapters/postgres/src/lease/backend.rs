@@ -1,3 +1,6 @@
+//! Executes the requests for leases. Exclusive requests go to a scheduler that batches them.
+//! Requests for readers and watches are sent on their own.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{
@@ -45,12 +48,14 @@ impl Backend {
         Self { scheduler: Arc::new(scheduler), joins: AcquireLimit::new(MAX_JOINS), counter }
     }
 
-    /// Runs an operation that no state machine waits for.
+    /// Runs an operation that is not a lease's request, and so has no deadline of its own.
     pub(super) async fn run<'a, C: Conversation<'a>>(
         &self,
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
         let connection = self.scheduler.connection().get(None).await?;
+
+        // The session is discarded if no reply comes in time. `over` records that one has come.
         let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.session.discard());
         let reply = connection.session.converse(operation).await;
         unanswered.over();
@@ -61,6 +66,7 @@ impl Backend {
         self.scheduler.connection().connector()
     }
 
+    /// Executes a request of a reader or a writer.
     async fn execute_as(&self, waiter: Waiter, call: Call<'_>) -> Result<Reply, StoreError> {
         let lock = call.lock.as_bytes();
         // These futures are boxed, so that they do not enlarge that of an exclusive request.
@@ -89,12 +95,15 @@ impl Backend {
             };
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let unanswered = Unanswered::new(time_left, || connection.session.discard());
+
+        // The server gives up on a locked row early enough for its error to arrive in time.
         let row_timeout = time_left.mul_f32(0.8).min(ROW_TIMEOUT);
         let reply = connection.session.converse(start(row_timeout)).await;
         unanswered.over();
         reply
     }
 
+    /// Returns whether `request` starts or ends wake-ups. Behind a pooler, none can be started.
     fn is_watch(&self, request: RequestKind) -> bool {
         matches!(request, RequestKind::Unwatch { .. })
             || matches!(request, RequestKind::Watch { .. }) && !self.connector().pooled

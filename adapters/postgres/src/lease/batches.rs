@@ -20,6 +20,7 @@ pub(super) async fn execute_batch(
     requests: &[Request<'_>],
     row_timeout: Duration,
 ) -> Result<Vec<Option<Reply>>, StoreError> {
+    // Send the valid requests. `encoded` has one flag for each request: whether it was included.
     let mut replies = Vec::with_capacity(requests.len());
     let (encoded, sent) = match operation {
         Operation::Acquire => {
@@ -55,17 +56,22 @@ pub(super) async fn execute_batch(
         }
     };
 
+    // After an error that one row may have caused, the requests are sent alone. Any other error
+    // fails the whole batch.
     if let Err(error) = sent
         && encoded.contains(&true)
         && !error.code().is_some_and(|code| ROW_ERRORS.contains(&code))
     {
         return Err(error);
     }
+
+    // Match the replies to the requests that were included.
     let mut replies = replies.into_iter();
     Ok(encoded.into_iter().map(|sent| if sent { replies.next()? } else { None }).collect())
 }
 
-/// Returns which requests are valid, and their encodings. An invalid one gets its error alone.
+/// Returns which requests are valid, and their encodings. An invalid request is left out, and gets
+/// its error when it is sent alone.
 fn encode<T>(
     requests: &[Request<'_>],
     mut encode: impl FnMut(&[u8], RequestKind) -> Option<T>,

@@ -1,3 +1,8 @@
+//! Opens and sets up the connection of the lease store.
+//!
+//! A session is *pinned* if it is proven to keep one backend, that is, one server process. Only
+//! then can it prepare statements, change settings and listen for releases.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::future::join;
@@ -24,9 +29,12 @@ use crate::{
     session::{READ_ONLY, Session, SessionListener},
 };
 
-/// Concurrent acquires wait for each other instead of failing, and a grant is on disk before it is
-/// reported. Every statement looks rows up by key: a plan made for a small table must not scan it
-/// once it has grown, and neither planning again nor compiling would pay.
+/// The settings of a pinned session.
+///
+/// - `read committed` makes concurrent acquires wait for each other instead of failing.
+/// - Every statement looks rows up by key. So one generic plan is enough, compiling does not pay,
+///   and a plan that was made for a small table must not scan it once it has grown.
+/// - `synchronous_commit` puts a grant on disk before it is reported.
 const SETTINGS: &str = "\
 SELECT set_config('default_transaction_isolation', 'read committed', false),
     set_config('enable_seqscan', 'off', false), set_config('jit', 'off', false),
@@ -36,7 +44,7 @@ SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('sync
 /// Opens connections to the lease table.
 pub(super) struct LeaseConnector {
     address: Address,
-    /// The first connection was not proven to keep its backend.
+    /// Whether the first connection could not be proven to be pinned.
     pub(super) pooled: bool,
     pub(super) waiters: Arc<Waiters<(Key, Waiter)>>,
 }
@@ -52,7 +60,7 @@ pub(super) enum Waiter {
 pub(super) struct Connection {
     pub(super) session: Session,
     runtime: Handle,
-    /// `None` unless the session is proven to keep it.
+    /// The session's backend, or `None` unless the session is pinned.
     backend: Option<BackendInfo>,
     /// Whether it listens, once that has been tried.
     listening: OnceCell<bool>,
@@ -94,7 +102,7 @@ impl Connector for LeaseConnector {
         let connection = self.open().await?;
         if connection.backend.is_some() && !self.waiters.is_empty() {
             connection.listen().await?;
-            // Releases may have been missed.
+            // Releases may have been missed while no connection was listening.
             self.waiters.wake_all();
         }
         Ok(connection)
@@ -127,7 +135,7 @@ impl Connection {
             let (prepared, set) =
                 join(session.prepare_now(), session.client().batch_execute(SETTINGS)).await;
             prepared.and(set).map_err(|error| not_connected(session.address(), &error))?;
-            // An older schema cannot prepare these.
+            // These are prepared only when they are used, because they fail on an older schema.
             session.prepare_on_first_use(&permit::STATEMENTS);
         } else {
             session.stop_pipelining();

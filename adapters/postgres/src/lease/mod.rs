@@ -1,3 +1,5 @@
+//! The store that keeps leases, which have a TTL, in a table.
+
 mod backend;
 mod batches;
 mod connection;

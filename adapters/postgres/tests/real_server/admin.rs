@@ -1,4 +1,4 @@
-//! Holder records, listing, breaking, and the upgrade of the schema.
+//! Tests of holder records, listing, breaking, and the upgrade of the schema.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use tenure_store::{BreakOutcome, ErrorKind, Store as _};
 
 use crate::{advisory::held, asking::*, database::Database};
 
-/// Leaves the schema of the first release.
+/// Turns the current schema into that of the first release.
 const DOWNGRADE: &str = "
     DROP TABLE tenure_v1_holder; DROP FUNCTION tenure_v1_share, tenure_install_read, tenure_admit_read;
     ALTER TABLE tenure_v1_lease DROP readers; ALTER TABLE tenure_v1_fence DROP read_at, DROP read_written";
@@ -26,8 +26,12 @@ async fn the_upgrade_does_not_queue_behind_a_long_transaction_and_is_done_once()
     let database = Database::new().await;
     let backup = database.client().await;
     let read = "BEGIN; SELECT FROM tenure_v1_lease, tenure_v1_fence";
+
+    // On a current schema, `init` alters no table, so an open transaction does not block it.
     backup.batch_execute(read).await.unwrap();
     init(&database.url()).await.unwrap();
+
+    // On an old schema, `init` gives up its wait for the tables (55P03, `lock_not_available`).
     backup.batch_execute(&format!("COMMIT; {DOWNGRADE}; COMMIT; {read}")).await.unwrap();
     assert_eq!(init(&database.url()).await.unwrap_err().code(), Some("55P03"));
 }
@@ -72,9 +76,13 @@ async fn a_listing_pages_through_100_000_held_locks() {
     let awkward = b"\\%\xff\0_";
     let lock = tenure_store::LockName::new(awkward).unwrap();
     execute(&store.shared().unwrap(), &lock, acquire(1)).await.unwrap();
+
+    // The 1,000 expired leases are not listed.
     let jobs = sql::list_all(&store, b"job-").await;
     let tokens: BTreeSet<_> = jobs.iter().map(|job| job.grants[0].token.unwrap().get()).collect();
     assert!(jobs.len() == 100_000 && tokens.into_iter().eq(1..=100_000));
+
+    // A prefix is matched as bytes, even if it has characters that are special in SQL.
     let found = sql::list_all(&store, &awkward[..3]).await;
     assert!(matches!(&found[..], [only] if only.name == lock && only.shared), "{found:?}");
     let error = store.admin().unwrap().list(b"", Some(b"junk")).await.unwrap_err();
@@ -88,10 +96,14 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
+
+    // Token 1 of `a` has expired. The live token 1 belongs to another lock.
     execute(&store, &a, acquire(1)).await.unwrap();
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
     execute(&store, &b, acquire(1)).await.unwrap();
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
+
+    // Once `a` is held again, only its new token breaks it.
     assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
     let BreakOutcome::Freed { remaining: Some(left) } = break_lock(2).await else { panic!() };

@@ -1,4 +1,5 @@
-//! Each admission queue tells the driver which acquires it holds back.
+//! A store sends only a limited number of acquires at once, and holds back the rest. These tests
+//! check that each store marks the `Admission` of an acquire for as long as it holds it back.
 
 use futures_util::{future::join_all, poll};
 use tenure_postgres::PostgresAdvisoryStore;
@@ -7,9 +8,10 @@ use tokio::task::unconstrained;
 
 use crate::{asking::*, database::Database};
 
-/// More than any of the stores sends at once.
+/// A number of acquires that is higher than any of the stores sends at once.
 const BURST: u8 = 80;
 
+/// Starts a burst of acquires, and checks that the last one is held back until it is sent.
 async fn holds_back_until_it_sends(store: &dyn Store) {
     let admissions: Vec<_> = (0..BURST).map(|_| Admission::tracked()).collect();
     let mut calls = Vec::new();

@@ -15,6 +15,7 @@ use crate::{
     database::{self, Database},
 };
 
+/// The refusal of a lock whose holder's token is not known.
 const BUSY: Reply = Reply::Busy { retry_after: None, holder: None };
 
 /// Asserts that `reply` grants a session lock to attempt `number`, and returns its token.
@@ -30,6 +31,7 @@ pub(crate) fn held(number: u8, reply: Result<Reply, StoreError>) -> Token {
     }
 }
 
+/// Returns the refusal of a lock that is held with the token `holder`.
 const fn busy(holder: Token) -> Reply {
     Reply::Busy { retry_after: None, holder: Some(holder) }
 }
@@ -96,6 +98,8 @@ async fn a_lock_is_taken_kept_and_freed() {
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     let first = held(1, execute(&store, &lock, acquire(1)).await);
     assert_eq!(held(1, execute(&store, &lock, acquire(1)).await), first, "asked again");
+
+    // Another attempt is refused, whether it comes from another store or from the same one.
     assert_eq!(execute(&other, &lock, acquire(2)).await.unwrap(), busy(first));
     assert_eq!(
         execute(&store, &lock, acquire(2)).await.unwrap(),
@@ -108,6 +112,7 @@ async fn a_lock_is_taken_kept_and_freed() {
     };
     assert_eq!(token, Some(first));
 
+    // Only the holder's attempt renews and releases the lock. The next grant has a higher token.
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
@@ -116,7 +121,8 @@ async fn a_lock_is_taken_kept_and_freed() {
     assert!(held(2, execute(&other, &lock, acquire(2)).await) > first);
 }
 
-/// Releasing a lock removes its token's markers from a session that holds other locks too.
+/// A session publishes a lock's token by holding further advisory locks, its markers. A release
+/// must remove the markers of that lock only.
 #[tokio::test]
 async fn each_lock_of_a_session_has_its_own_token() {
     let database = Database::new().await;
@@ -138,9 +144,13 @@ async fn each_lock_of_a_session_has_its_own_token() {
         tokens.push(Some(held(1, execute(&store, lock, acquire(1)).await)));
     }
     assert_eq!(inspected().await, tokens);
+
+    // A release and a disconnect each end only their own lock.
     execute(&store, &locks[1], release(1)).await.unwrap();
     execute(&store, &locks[2], disconnect(1)).await.unwrap();
     assert_eq!(inspected().await, [tokens[0], None, None]);
+
+    // After the last release, no marker is left on the server.
     execute(&store, &locks[0], release(1)).await.unwrap();
     let left = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = \
                 (SELECT oid FROM pg_database WHERE datname = current_database())";

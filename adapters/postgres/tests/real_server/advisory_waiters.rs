@@ -1,4 +1,5 @@
-//! The waiters of one process for an advisory lock, on the path of `tenure::connect`.
+//! Tests of many waiters in one process for an advisory lock, with a client like that of
+//! `tenure::connect`.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -9,9 +10,12 @@ use tokio::{sync::Notify, task::JoinHandle};
 
 use crate::{asking::in_time, database::Database};
 
-/// `None` is the plain `Lock`. The bindings and the command acquire through a `Request`.
+/// The ways to acquire. `None` uses a plain `Lock`. The others use a `Request` with that access, as
+/// the bindings and the command do.
 const PATHS: [Option<Access>; 3] = [None, Some(Access::Exclusive), Some(Access::Writer)];
+/// How many waits a test cancels or lets time out.
 const WAITS: usize = 200;
+/// The most connections that the client may open for all of those waits.
 const FEW_CONNECTIONS: usize = 10;
 
 type Waiter = JoinHandle<Result<Token, AcquireError>>;
@@ -98,6 +102,7 @@ async fn overlapping_cancelled_waits_open_few_connections() {
         }
         contest.database.waits_for("advisory").await;
 
+        // Replace the oldest waiter again and again, so that there is always a waiter.
         for _ in 0..WAITS {
             waiters.push_back(contest.start_waiter(None).await);
             let oldest = waiters.pop_front().unwrap();
@@ -121,7 +126,7 @@ async fn overlapping_timeouts_are_busy_and_open_few_connections() {
         for _ in 0..WAITS {
             waiters.push(contest.start_waiter(Some(Duration::from_secs(4))).await);
         }
-        let patient = contest.start_waiter(None).await;
+        let without_timeout = contest.start_waiter(None).await;
 
         for waiter in waiters {
             let result = waiter.await.unwrap();
@@ -130,6 +135,6 @@ async fn overlapping_timeouts_are_busy_and_open_few_connections() {
         contest.assert_few_connections();
 
         drop(contest.rival);
-        in_time(patient).await.unwrap().unwrap();
+        in_time(without_timeout).await.unwrap().unwrap();
     }
 }

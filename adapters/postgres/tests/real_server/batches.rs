@@ -1,4 +1,6 @@
-//! Concurrent requests, which share statements and commits.
+//! Tests of batches: concurrent requests of one kind that share a statement and a commit.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
 
 use std::time::Duration;
 
@@ -12,7 +14,9 @@ use crate::{asking::*, database::Database};
 
 const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = now() - interval '1s' WHERE name";
 
-/// Sends `requests` of one kind in one batch, behind the acquires that a store sends alone at first.
+/// Sends `requests`, which must be of one kind, in one batch, and returns their replies.
+///
+/// A store sends its first few concurrent acquires alone, so four filler acquires go first.
 pub(crate) async fn together(
     store: &PostgresStore,
     requests: &[(&str, RequestKind)],
@@ -47,6 +51,8 @@ async fn remaining(store: &PostgresStore, lock: &str) -> Duration {
 async fn each_acquire_of_a_batch_gets_its_own_reply() {
     let database = Database::new().await;
     let store = database.store().await;
+
+    // Attempt 1 takes five locks. One is then released, and two expire.
     for lock in ["held", "mine", "expired", "mine expired", "released"] {
         execute(&store, &name(lock), acquire(1)).await.unwrap();
     }
@@ -63,11 +69,15 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
         ("größe", acquire(3)),
         ("held", acquire(2)),
     ];
+
+    // The first six requests are granted. The last two find their lock held with token 1.
     let got = replies(&store, &requests).await;
     let grants = [(2, 1), (1, 1), (2, 2), (1, 2), (2, 2), (2, 1)];
     assert_eq!(got[..6], grants.map(|(nonce, token)| granted(nonce, token)));
     assert_busy(got[6], 1);
     assert_busy(got[7], 1);
+
+    // The batch wrote only the granted rows, in one transaction (`xmin`).
     assert_eq!(database.number(untouched).await, 1, "another holder's row is not locked");
     for lock in ["größe", "expired", "mine expired", "released"] {
         assert!(remaining(&store, lock).await <= TTL);
@@ -75,6 +85,8 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
     let commits = "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
                    WHERE token = 2 OR name = encode('größe', 'escape') AND key = sha256('größe')";
     assert_eq!(database.number(commits).await, 1);
+
+    // All ten rows, including the four fillers, have the key that belongs to their name.
     let named = "SELECT count(*) FROM tenure_v1_lease WHERE key = sha256(decode(name, 'escape'))";
     assert_eq!(database.number(named).await, 10);
     let holder = "SELECT get_byte(nonce, 0)::bigint FROM tenure_v1_lease WHERE name = 'expired'";
@@ -86,6 +98,9 @@ async fn a_batch_sees_grants_that_commit_while_it_runs() {
     let database = Database::new().await;
     let store = database.store().await;
     let other = database.client().await;
+
+    // An open transaction grants both locks to attempt 1 with token 7, and commits during the
+    // batch.
     let grant = "BEGIN; INSERT INTO tenure_v1_lease \
                  SELECT sha256(name::bytea), name, 7, decode(repeat('01', 16), 'hex'), \
                  now() + interval '1h' FROM unnest('{mine,theirs}'::text[]) AS name";
@@ -122,6 +137,8 @@ async fn each_release_of_a_batch_gets_its_own_reply_and_wakes_a_waiter() {
     let expected = [Reply::Released, Reply::Gone, Reply::Released, Reply::Gone];
     assert_eq!(replies(&store, &requests).await, expected);
     assert_eq!(in_time(received.recv()).await, Some(Input::Hint));
+
+    // Exactly two rows were freed, in one transaction (`xmin`).
     let free = "FROM tenure_v1_lease WHERE nonce IS NULL AND expires_at < now()";
     assert_eq!(database.number(&format!("SELECT count(*) {free}")).await, 2);
     assert_eq!(database.number(&format!("SELECT count(DISTINCT xmin::text) {free}")).await, 1);

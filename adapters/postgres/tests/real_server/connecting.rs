@@ -84,20 +84,25 @@ async fn reconnects_after_a_server_was_read_only() {
     let client = database.client().await;
     let others =
         "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()";
+
+    // End the stores' sessions. Their new ones are read-only.
     let set = format!("ALTER DATABASE {} SET default_transaction_read_only", database.name());
     client.batch_execute(&format!("{set} = on")).await.unwrap();
     client.batch_execute(&format!("SELECT pg_terminate_backend(pid) {others}")).await.unwrap();
     refused_for_now(&store).await;
     refused_for_now(&advisory).await;
+
+    // Both stores recover once the database is writable again.
     client.batch_execute(&format!("{set} = off")).await.unwrap();
     let lock = name("a");
     in_time(async { while execute(&store, &lock, acquire(1)).await.is_err() {} }).await;
     in_time(async { while execute(&advisory, &lock, acquire(1)).await.is_err() {} }).await;
-    // No session is left over.
+    // Only one session of each store is left.
     let others = format!("SELECT {others}");
     in_time(async { while client.query(&others, &[]).await.unwrap().len() != 2 {} }).await;
 }
 
+/// Repeats an acquire until it fails with a temporary refusal.
 async fn refused_for_now(store: &impl Store) {
     let temporary = Some(Failure::Refused { permanent: false, retry_after: None });
     let refused =
@@ -113,6 +118,8 @@ async fn requests_to_a_demoted_server_share_a_session() {
     let proxy = Proxy::start(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
     execute(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
+
+    // The server restarts as a standby.
     fs::write(server.folder().join("data/standby.signal"), "").unwrap();
     server.restart().unwrap();
     refused_for_now(&store).await;
@@ -133,7 +140,7 @@ async fn a_silent_host_does_not_block_the_next_host() {
     in_time(async { while execute(&store, &name("a"), acquire(1)).await.is_err() {} }).await;
 }
 
-/// Otherwise each new connection would wait for the dead hosts.
+/// If hosts were always tried in order, each new connection would first wait for the dead ones.
 #[tokio::test]
 async fn the_host_that_answered_last_is_tried_first() {
     let database = Database::new().await;

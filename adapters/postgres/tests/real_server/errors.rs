@@ -9,7 +9,9 @@ use crate::{
     database::{Database, client, url},
 };
 
-/// Checks the error of both stores. `words` are the server's text and the remedy.
+/// Checks that both stores fail to connect with this kind and code. The message must contain
+/// `words`, which are fragments of the server's text and of the remedy. It must contain neither a
+/// password (the tests' passwords start with `hunter`) nor an escape character.
 async fn assert_refused(url: &str, kind: ErrorKind, code: Option<&str>, words: [&str; 2]) {
     let lease = PostgresStore::connect(url).await.unwrap_err();
     for error in [lease, PostgresAdvisoryStore::connect(url).await.unwrap_err()] {
@@ -34,6 +36,8 @@ async fn refused_logins_are_explained() {
     ] {
         admin.batch_execute(statement).await.unwrap();
     }
+
+    // Each case is the URL's login and path, and then the expected kind, SQLSTATE and words.
     #[rustfmt::skip]
     let cases = [
         ("app:hunter3", "postgres", Authentication, Some("28P01"), ["password authentication failed", "%25"]),
@@ -62,6 +66,7 @@ async fn a_poolers_refusals_are_explained() {
     assert_refused(&database.url_at(pool.port()), ErrorKind::Overloaded, Some("08P01"), words)
         .await;
 
+    // A second pooler requires a password, and is given a wrong one.
     let users = pool.folder().join("users");
     std::fs::write(&users, "\"postgres\" \"hunter2\"\n").unwrap();
     let settings = [("auth_type", "md5"), ("auth_file", users.to_str().unwrap())];
@@ -81,6 +86,7 @@ async fn missing_tables_and_privileges_and_a_read_only_server_are_explained() {
     let error = init(&unprivileged).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("42501")));
 
+    // With the tables in place, these stores connect, but their acquires fail.
     init(&database.url()).await.unwrap();
     let read_only = format!("{}?options=-cdefault_transaction_read_only%3Don", database.url());
     for (url, kind, code, words) in [
@@ -113,6 +119,9 @@ async fn rds_proxys_refusal_of_a_schema_has_a_remedy() {
         "postgres://app:pw@{}/app?schema=locks&sslmode=disable",
         listener.local_addr().unwrap()
     );
+
+    // A fake server sends the `ErrorResponse` of RDS Proxy. A message's length counts its own 4
+    // bytes.
     tokio::spawn(async move {
         let fields =
             b"SFATAL\0C0A000\0MRDS Proxy currently doesn't support command-line options.\0\0";

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use crate::{asking::token, database::Database};
 
+/// Returns the offered token and the fence's highest token. Panics unless the token was stale.
 fn stale(result: Result<(), FenceError>) -> (u64, u64) {
     match result {
         Err(FenceError::Stale(stale)) => (stale.offered.get(), stale.highest.get()),
@@ -22,16 +23,19 @@ async fn no_older_holder_writes_after_a_newer_was_installed() {
     let mut client = database.client().await;
     client.batch_execute("CREATE TABLE orders (total bigint)").await.unwrap();
 
+    // The holder of token 33 writes. Its token may be admitted more than once.
     let tx = client.transaction().await.unwrap();
     fence::admit(&tx, b"orders", token(33)).await.unwrap();
     fence::admit(&tx, b"orders", token(33)).await.unwrap();
     tx.execute("INSERT INTO orders VALUES (33)", &[]).await.unwrap();
     tx.commit().await.unwrap();
 
+    // The next holder installs token 34.
     let tx = client.transaction().await.unwrap();
     fence::install(&tx, b"orders", token(34)).await.unwrap();
     tx.commit().await.unwrap();
 
+    // Token 33 is now rejected, and the fence of another resource is not affected.
     let tx = client.transaction().await.unwrap();
     assert_eq!(stale(fence::admit(&tx, b"orders", token(33)).await), (33, 34));
     assert_eq!(stale(fence::install(&tx, b"orders", token(33)).await), (33, 34));
@@ -93,6 +97,8 @@ async fn install_retries_while_an_admitted_write_is_uncommitted() {
     let advisory = database.advisory().await;
     let client = database.client().await;
     client.batch_execute("BEGIN; SELECT tenure_admit('orders', 1)").await.unwrap();
+
+    // While that transaction is open, both stores keep trying, and then report a temporary refusal.
     let begun = Instant::now();
     let (one, other) =
         tokio::join!(store.install(b"orders", token(2)), advisory.install(b"orders", token(2)));
@@ -104,6 +110,8 @@ async fn install_retries_while_an_admitted_write_is_uncommitted() {
         let temporary = Failure::Refused { permanent: false, retry_after: None };
         assert_eq!(error.failure(), temporary, "{error}");
     }
+
+    // An install succeeds if the transaction commits meanwhile.
     let installing = store.install(b"orders", token(2));
     let (installed, committed) = tokio::join!(installing, client.batch_execute("COMMIT"));
     installed.unwrap();
@@ -118,6 +126,8 @@ async fn plain_sql_has_the_same_fence() {
     client.execute("SELECT tenure_install('größe', 34)", &[]).await.unwrap();
     assert_eq!(stale(store.admit("größe".as_bytes(), token(33)).await), (33, 34));
     store.install("größe".as_bytes(), token(35)).await.unwrap();
+
+    // Both SQL functions reject the older token.
     for function in ["tenure_admit", "tenure_install"] {
         let error =
             client.execute(&format!("SELECT {function}('größe', 34)"), &[]).await.unwrap_err();
@@ -125,6 +135,8 @@ async fn plain_sql_has_the_same_fence() {
         assert_eq!(error.code().code(), tenure_dialects::postgres::STALE);
         assert_eq!(error.message(), "stale token 34: 35 is installed");
     }
+
+    // The current token is admitted, and values that are not tokens are errors.
     client.execute("SELECT tenure_admit('größe', 35)", &[]).await.unwrap();
     for bad in ["0", "-1", "NULL"] {
         let query = format!("SELECT tenure_admit('größe', {bad})");

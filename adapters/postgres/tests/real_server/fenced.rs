@@ -23,9 +23,11 @@ use crate::{
 };
 
 const SHORT: Duration = Duration::from_millis(200);
+/// Selects the highest token of the resource `orders`.
 const FENCE: &str = "SELECT token FROM tenure_v1_fence WHERE name = 'orders'";
 const TOTAL: &str = "SELECT total FROM orders";
 
+/// A fake lease, whose token, TTL and loss a test chooses.
 struct Lease {
     claims: Vec<Claim<'static>>,
     ttl: Duration,
@@ -34,10 +36,12 @@ struct Lease {
 }
 
 impl Lease {
+    /// Returns a lease on `orders` with the token `number`.
     fn new(number: u64) -> Self {
         Self::of(&["orders"], number)
     }
 
+    /// Returns a lease on all of `names`, each with the token `number`.
     fn of(names: &[&'static str], number: u64) -> Self {
         let claim = |name: &&'static str| Claim { name: name.as_bytes(), token: token(number) };
         let claims = names.iter().map(claim).collect();
@@ -68,6 +72,7 @@ impl FencedLease for Lease {
     }
 }
 
+/// Creates a database whose table `orders` holds a total of 0, and connects to it.
 async fn orders() -> (Database, Client) {
     let database = Database::new().await;
     database.run("CREATE TABLE orders AS SELECT 0::bigint AS total").await;
@@ -81,6 +86,7 @@ async fn increment(transaction: &mut Transaction<'_>) -> Result<(), FencedError>
     Ok(transaction.batch_execute(&format!("UPDATE orders SET total = {}", total + 1)).await?)
 }
 
+/// Panics. It is the block of a transaction that must be rejected before its block runs.
 async fn never(_: &mut Transaction<'_>) -> Result<(), FencedError> {
     panic!("the block has run")
 }
@@ -89,7 +95,8 @@ async fn setting(transaction: &Transaction<'_>, name: &str) -> Result<String, Fe
     Ok(transaction.query_one("SELECT current_setting($1)", &[&name]).await?.get(0))
 }
 
-/// Returns a client whose open transaction has locked the fence of `name`, and its backend.
+/// Returns a client whose open transaction has locked the fence of `name` with token 33, and the
+/// process ID of its backend.
 async fn paused_holder(database: &Database, name: &str) -> (Client, i32) {
     let client = database.client().await;
     let admit = format!("SELECT tenure_admit('{name}', 33)");
@@ -118,6 +125,7 @@ async fn a_holder_that_was_paused_before_or_between_its_transactions_is_rejected
     }
     assert_eq!(database.number(TOTAL).await, 2);
 
+    // Plain SQL is rejected too. TN001 is the SQLSTATE of a stale token.
     let error = client.execute("SELECT tenure_admit('orders', 33)", &[]).await.unwrap_err();
     assert_eq!(error.code().map(SqlState::code), Some("TN001"));
 }

@@ -54,8 +54,12 @@ async fn concurrent_copies_of_an_acquire_get_one_grant() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
+
+    // An earlier grant and its release create the lock's row.
     execute(&store, &lock, acquire(9)).await.unwrap();
     execute(&store, &lock, release(9)).await.unwrap();
+
+    // An open transaction plays the first copy of the acquire.
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     let nonce_1 = nonce(1).to_bytes();
@@ -78,8 +82,12 @@ async fn a_race_that_is_lost_is_busy() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("nightly");
+
+    // An earlier grant and its release create the lock's row.
     execute(&store, &lock, acquire(9)).await.unwrap();
     execute(&store, &lock, release(9)).await.unwrap();
+
+    // A rival takes the lock in a transaction that commits while the acquire waits for the row.
     let mut client = database.client().await;
     let tx = client.transaction().await.unwrap();
     tx.execute(
@@ -129,6 +137,7 @@ async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
         assert_eq!(error.failure(), temporary, "{error}");
         assert!(error.to_string().contains("pg_stat_activity"), "{error}");
     }
+
     // The short lock timeout does not stay set in the session.
     tx.commit().await.unwrap();
     assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);

@@ -10,8 +10,9 @@ use crate::{
     database::{client, url},
 };
 
-/// The holder builds the index in the session that holds the lock, so the server would see a
-/// deadlock and abort one of the two.
+/// `CREATE INDEX CONCURRENTLY` waits for older statements, including that of a waiter for the lock.
+/// The holder runs it in the session that holds the lock, so if the waiter's statement stayed open,
+/// the server would detect a deadlock and abort one of the two.
 #[tokio::test]
 async fn a_waiter_lets_the_holder_create_an_index_concurrently() {
     let server = postgres::start(&[("deadlock_timeout", "400ms")]).unwrap();
@@ -23,6 +24,8 @@ async fn a_waiter_lets_the_holder_create_an_index_concurrently() {
     let number = Key::of(b"migrate").number();
     holder.batch_execute("CREATE TABLE t (a bigint)").await.unwrap();
     holder.execute("SELECT pg_advisory_lock($1)", &[&number]).await.unwrap();
+
+    // The holder builds each index, and finally unlocks, while the waiter is waiting at the server.
     let migration = async {
         let waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'advisory'";
         for _ in 0..3 {

@@ -1,4 +1,6 @@
-//! The stores behind Pgpool-II.
+//! Tests of the stores behind Pgpool-II, a proxy that can send reads to standbys.
+//!
+//! Each backend in `pgpool::start` is a server and its weight in load balancing.
 
 use std::fs;
 
@@ -12,11 +14,12 @@ use crate::{
     database::{client, url},
 };
 
-/// With these, neither a comment nor a volatile function keeps a read on the primary.
+/// Settings under which neither a comment nor a volatile function keeps a read on the primary.
 const EAGER_BALANCING: &str =
     "allow_sql_comments = on\nwrite_function_list = 'setval'\nmemory_cache_enabled = on";
 
-/// Starts a server that logs every statement. Pgpool-II reuses no backend of the database `postgres`.
+/// Starts a server that logs every statement. The tests use a database `app`, because Pgpool-II
+/// reuses no backend of the database `postgres`.
 async fn primary() -> Server {
     let server = postgres::start(&[("log_statement", "all")]).unwrap();
     postgres::psql(&server, &["CREATE DATABASE app"]).unwrap();
@@ -24,19 +27,23 @@ async fn primary() -> Server {
     server
 }
 
+/// Returns the URL of the database `app` at `server`.
 fn at(server: &Server) -> String {
     url(server.port(), "app")
 }
 
+/// Returns how often `text` occurs in the server's log.
 fn logged(server: &Server, text: &str) -> usize {
     fs::read_to_string(server.folder().join("test.log")).unwrap().matches(text).count()
 }
 
+/// Asks for wake-ups for the lock `a`, and retries until the store accepts the request.
 async fn watch(store: &PostgresStore) {
     let request = RequestKind::Watch { nonce: nonce(1) };
     in_time(async { while execute(store, &name("a"), request).await.is_err() {} }).await;
 }
 
+/// Acquires, renews, inspects and releases a lock, and uses the store's other read operations.
 async fn use_lock(store: &impl Store) {
     let lock = name("a");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
@@ -76,6 +83,7 @@ async fn every_statement_goes_to_the_primary() {
     assert!(PgXactLock::try_acquire(&transaction, &lock).await.unwrap().is_none());
     transaction.rollback().await.unwrap();
 
+    // The standby received an ordinary read, but none of Tenure's statements.
     client.batch_execute("SELECT 'balanced'").await.unwrap();
     assert_eq!(["balanced", "tenure_", "advisory"].map(|it| logged(&standby, it)), [1, 0, 0]);
     assert_eq!(logged(&primary, "LISTEN"), 0);
@@ -102,6 +110,8 @@ async fn nothing_listens_whichever_process_id_is_announced() {
 
 #[tokio::test]
 async fn only_a_pooler_or_a_proxy_is_asked_and_only_once() {
+    // The stores ask whether they are behind Pgpool-II with a statement that PostgreSQL logs as an
+    // error. `counts` returns the numbers of logged errors and of `LISTEN` statements.
     let server = primary().await;
     let counts = || ["ERROR", "LISTEN tenure_v1"].map(|it| logged(&server, &format!(" {it}")));
     let errors = counts()[0];
@@ -109,6 +119,7 @@ async fn only_a_pooler_or_a_proxy_is_asked_and_only_once() {
     PostgresAdvisoryStore::connect(&at(&server)).await.unwrap();
     assert_eq!(counts(), [errors, 1]);
 
+    // Behind a proxy, each store asks once, and not again when it reconnects.
     let pooler = postgres::pool(server.port(), &[("pool_mode", "session")]).unwrap();
     for (stores, port) in [(1, server.port()), (2, pooler.port())] {
         let proxy = Proxy::start(port).await.unwrap();

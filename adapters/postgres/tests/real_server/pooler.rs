@@ -1,4 +1,5 @@
-//! The stores behind PgBouncer.
+//! Tests of the stores behind PgBouncer. In transaction mode, it may run each of a client's
+//! transactions in a different server session. In session mode, a client keeps one session.
 
 use futures_util::future::join_all;
 use tenure_core::{Failure, Reply, Waiting};
@@ -12,6 +13,7 @@ use crate::{
     database::{Database, client},
 };
 
+/// Starts PgBouncer in front of the database's server, with this `pool_mode`.
 fn pool(database: &Database, mode: &str) -> Server {
     let settings = [("pool_mode", mode), ("max_client_conn", "200")];
     postgres::pool(database.port(), &settings).unwrap()
@@ -72,11 +74,16 @@ async fn a_session_pooler_keeps_wake_ups_and_advisory_locks() {
 async fn a_reconnection_through_a_transaction_pooler_is_checked() {
     let database = Database::new().await;
     let pool = pool(&database, "transaction");
+
+    // The URL's first host leads straight to the server, and its second host is the pooler.
     let direct = tenure_servers::Proxy::start(database.port()).await.unwrap();
     let hosts = format!("127.0.0.1:{},127.0.0.1", direct.port());
     let url = database.url_at(pool.port()).replace("127.0.0.1", &hosts);
     let advisory = PostgresAdvisoryStore::connect(&url).await.unwrap();
     let leases = PostgresStore::connect(&url).await.unwrap();
+
+    // Once the first host fails, the advisory store refuses the pooler, and the lease store uses
+    // it.
     direct.refuse(true);
     direct.cut();
     let lock = name("a");
@@ -85,6 +92,8 @@ async fn a_reconnection_through_a_transaction_pooler_is_checked() {
     };
     in_time(async { while !refused().await {} }).await;
     in_time(async { while execute(&leases, &lock, acquire(1)).await.is_err() {} }).await;
+
+    // The lease store has left no prepared statement in the pooler's session.
     let other = client(&database.url_at(pool.port())).await;
     let prepared = other.query_typed("SELECT FROM pg_prepared_statements", &[]).await.unwrap();
     assert_eq!(prepared.len(), 0);

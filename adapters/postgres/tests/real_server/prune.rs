@@ -1,4 +1,7 @@
-//! Removing free locks without letting a token go back.
+//! Tests of pruning, which deletes the rows of free locks without letting a token go back.
+//!
+//! The *floor* is a table-wide value: the first token of any lock that has no row. Pruning first
+//! raises it above the tokens of the rows that it will delete.
 
 use std::{cell::Cell, time::Duration};
 
@@ -20,9 +23,12 @@ use tenure_store::{ErrorKind, Fences as _, Leaders as _, Store};
 
 use crate::{advisory::held, asking::*, database::Database};
 
+/// The privileges that an ordinary client needs.
 const CLIENT: &str = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease, tenure_v1_leader TO ROLE;";
+/// The further privilege that pruning needs.
 const PRUNER: &str = "GRANT DELETE ON tenure_v1_lease, tenure_v1_leader TO ROLE";
 
+/// Prunes, and returns the number of leases that were removed.
 async fn prune(store: &impl Store) -> u64 {
     store.pruner().unwrap().prune().await.unwrap()
 }
@@ -63,6 +69,8 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
                  (sha256('high and held'), 'high and held', 900, 'x', 'infinity')",
         )
         .await;
+
+    // The 6,000 free rows, `highest` and `expired` go. Two held leases and the floor's row stay.
     assert_eq!(prune(&store).await, 6002);
     assert_eq!(prune(&store).await, 0);
     assert_eq!(database.number("SELECT count(*) FROM tenure_v1_lease").await, 3);
@@ -73,6 +81,8 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
         Reply::Renewed { term: TTL }
     );
     assert!(store.look(&name("held")).await.unwrap().is_some());
+
+    // A pruned name continues above the highest pruned token, which is 40.
     assert_eq!(use_once(&store, "expired").await, 41);
     assert_eq!(prune(&store).await, 1);
     assert_eq!(use_once(&store, "expired").await, 42);
@@ -101,6 +111,8 @@ async fn pruning_waits_for_an_acquire_that_has_read_the_old_floor() {
     let gate = database.client().await;
     let url = database.url_of_role("pruner", &format!("{CLIENT}{PRUNER}")).await;
     let pruner = PostgresStore::connect(&url).await.unwrap();
+
+    // A trigger stalls the insert of attempt 9 for as long as `gate` holds advisory lock 1.
     gate.batch_execute(
         "CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0
          AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';

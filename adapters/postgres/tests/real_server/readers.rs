@@ -1,4 +1,4 @@
-//! Shared locks, and fences for readers.
+//! Tests of shared locks, and of fences for readers.
 
 use tenure_core::{Input, ReadToken, Reply, RequestKind};
 use tenure_dialects::sql::Key;
@@ -45,15 +45,21 @@ async fn a_list_that_a_writer_left_behind_does_not_count_and_pruning_keeps_token
     let store = database.store().await;
     let lock = name("a");
     let readers = store.shared().unwrap();
+
+    // A reader's lease expires. A writer then takes the row, which still has the old reader list.
     assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
     assert_eq!(execute(&readers, &lock, renew(1)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+
+    // The reader in that list can neither renew, release nor acquire.
     for request in [renew(1), release(1)] {
         assert_eq!(execute(&readers, &lock, request).await.unwrap(), Reply::Gone);
     }
     let busy = execute(&readers, &lock, acquire(1)).await.unwrap();
     assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(2))), "{busy:?}");
+
+    // After the row is pruned, the tokens continue where they stopped.
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Released);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
     assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 3));
@@ -66,6 +72,8 @@ async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
     let lock = name("a");
     let readers = store.shared().unwrap();
     let admin = store.admin().unwrap();
+
+    // Attempts 10 and 11 wait as readers, and attempt 12 as a writer.
     let mut receivers = Vec::new();
     for number in 10..13 {
         let (notices, received) = notices();
@@ -102,6 +110,8 @@ async fn advisory_readers_and_plain_clients_exclude_each_other() {
         let call = format!("SELECT pg_{function}($1)");
         plain.query_one(&call, &[&Key::of(b"a").number()]).await.unwrap().get(0)
     };
+
+    // Two readers keep out a plain exclusive client, but not a plain reader, which has no token.
     let first = held(1, execute(&readers, &lock, acquire(1)).await);
     let second = held(2, execute(&readers, &lock, wait(2)).await);
     assert!(!call("try_advisory_lock").await);
@@ -111,6 +121,9 @@ async fn advisory_readers_and_plain_clients_exclude_each_other() {
     };
     let tokens: Vec<_> = seen.iter().map(|reader| reader.token).collect();
     assert_eq!(tokens, [None, Some(first), Some(second)]);
+
+    // The exclusive client gets the lock only when all readers have left, and then keeps readers
+    // out.
     assert!(call("advisory_unlock_shared").await);
     assert_eq!(execute(&readers, &lock, release(1)).await.unwrap(), Reply::Released);
     assert!(!call("try_advisory_lock").await);
@@ -146,6 +159,8 @@ async fn readers_are_fenced_in_plain_sql_and_in_their_own_transactions() {
     let database = Database::new().await;
     let plain = database.client().await;
     let mut client = database.client().await;
+
+    // Each step is an SQL function without its prefix, a token, and whether the fence accepts it.
     for (function, token, accepted) in [
         ("install", 2, true),
         ("install_read", 1, false),

@@ -34,7 +34,7 @@ impl Cluster {
         let settings = [("synchronous_standby_names", "*"), ("client_min_messages", "error")];
         let primary = postgres::start(&settings).unwrap();
         let cluster = Self { standby: postgres::standby_of(&primary).unwrap(), primary };
-        // The commit of this waits until the standby is streaming.
+        // This commit waits until the standby is streaming.
         cluster.client().await.batch_execute("CREATE TABLE started ()").await.unwrap();
         init(&cluster.url()).await.unwrap();
         cluster
@@ -52,7 +52,7 @@ impl Cluster {
         PostgresStore::connect(&self.url()).await.unwrap()
     }
 
-    /// Runs `request`, and cancels its wait for the standby. It must wait.
+    /// Runs `request`, and cancels its wait for the standby. Panics if it succeeds without waiting.
     async fn cancel_wait<T: Debug>(&self, request: impl Future<Output = T>) -> T {
         let client = self.client().await;
         let cancel =
@@ -72,11 +72,12 @@ impl Cluster {
         }
     }
 
+    /// Checks that `request` has an unknown outcome when its wait for the standby is cancelled.
     async fn assert_unknown<T: Debug>(&self, request: impl Future<Output = Result<T, StoreError>>) {
         assert_unreplicated(&self.cancel_wait(request).await.unwrap_err());
     }
 
-    /// Loses the primary, and returns the URL of the promoted standby.
+    /// Kills the primary, and returns the URL of the promoted standby.
     async fn fail_over(&mut self) -> String {
         self.primary.kill();
         self.standby.restart().unwrap();
@@ -99,13 +100,15 @@ async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
     let lock = name("a");
     assert_eq!(store.guarantees().failover, Failover::Keeps);
     cluster.standby.kill();
-    // The first commit is visible after this, and the second finds its own nonce.
+    // The first acquire commits on the primary only. The repeat finds its own nonce there, and must
+    // still wait for the standby.
     for _ in 0..2 {
         cluster.assert_unknown(execute(&store, &lock, acquire(1))).await;
     }
     let poll = execute(&store, &lock, acquire(2)).await.unwrap();
     assert!(matches!(poll, Reply::Busy { .. }), "a poll waits for no standby: {poll:?}");
 
+    // Once the standby is back, the acquire is granted, and the grant survives a failover.
     cluster.standby.restart().unwrap();
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let promoted = PostgresStore::connect(&cluster.fail_over().await).await.unwrap();
@@ -119,7 +122,7 @@ async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
 async fn a_repeated_acquire_waits_for_the_standby_in_a_batch() {
     let mut cluster = Cluster::start().await;
     let store = cluster.store().await;
-    // What `together` sends first is then busy, and commits nothing.
+    // `f1` to `f4` are the fillers of `together`. They are held, so its acquires commit nothing.
     for lock in ["f1", "f2", "f3", "f4", "a", "b"] {
         execute(&store, &name(lock), acquire(1)).await.unwrap();
     }

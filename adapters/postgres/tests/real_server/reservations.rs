@@ -1,4 +1,7 @@
-//! A long waiter reserves the next grant.
+//! Tests that a long waiter reserves the next grant.
+//!
+//! A reservation is an extra row of the lease table, named `tenure:next`. Its `nonce` column holds
+//! three values of 8 bytes: the waiter's ID, the start of its wait, and the reservation's expiry.
 
 use tenure_core::{Reply, RequestKind, Seniority};
 use tenure_postgres::PostgresStore;
@@ -9,6 +12,7 @@ use crate::{
     database::Database,
 };
 
+/// Selects the last byte of the ID of the waiter that has the reservation.
 const RESERVED_BY: &str =
     "SELECT get_byte(nonce, 7)::bigint FROM tenure_v1_lease WHERE name = 'tenure:next'";
 
@@ -22,7 +26,8 @@ async fn long_waiter(database: &Database) -> (PostgresStore, Notices) {
     (store, notices)
 }
 
-/// Lets the long waiter ask while another transaction runs `statement`, and commits that afterwards.
+/// Sends the long waiter's acquire while another transaction that has run `statement` is open.
+/// Commits that transaction, and checks that the acquire is refused.
 async fn refuse_during(database: &Database, statement: &str) {
     let (store, notices) = long_waiter(database).await;
     let lock = name("a");
@@ -71,6 +76,8 @@ async fn the_loser_of_a_race_reserves_the_grant_after_the_winners() {
 
 #[tokio::test]
 async fn of_two_simultaneous_reservations_the_older_one_stays_unless_it_has_expired() {
+    // Each case is the age and TTL of waiter 1's reservation, and the ID of the waiter that wins.
+    // Waiter 2 has waited for a minute.
     for (age, ttl, winner) in [("1h", "1h", 1), ("1s", "1h", 2), ("1h", "-1s", 2)] {
         let database = Database::new().await;
         let reserve = format!(
@@ -95,11 +102,13 @@ async fn a_waiter_renews_its_reservation_and_pruning_removes_it() {
     let lock = name("a");
     execute(&store, &lock, acquire(1)).await.unwrap();
 
+    // Each refused acquire of the waiter moves the reservation's expiry.
     execute_with_notices(&store, &lock, acquire(2), Some(TTL), &notices).await.unwrap();
     let first = database.number(EXPIRY).await;
     execute_with_notices(&store, &lock, acquire(3), Some(TTL), &notices).await.unwrap();
     assert!(database.number(EXPIRY).await > first);
 
+    // Pruning removes the reservation, and leaves the holder's lease.
     store.pruner().unwrap().prune().await.unwrap();
     let rows = "SELECT count(*) FROM tenure_v1_lease WHERE name = 'tenure:next'";
     assert_eq!(database.number(rows).await, 0);

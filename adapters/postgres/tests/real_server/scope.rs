@@ -1,4 +1,6 @@
-//! Advisory locks belong to a database, and their token counter to a schema.
+//! Advisory locks belong to a database, but their token counter belongs to a schema. Two counters
+//! in one database could give the same lock tokens that go back, so these tests check that only one
+//! is ever used.
 
 use tenure_postgres::{PgXactLock, PostgresAdvisoryStore, PostgresStore, init};
 use tenure_store::{ConnectError, Store as _};
@@ -11,6 +13,7 @@ async fn other_schema(database: &Database) -> String {
     format!("{}?options=-csearch_path%3Dother", database.url())
 }
 
+/// Returns the message with which the advisory store refuses to connect.
 async fn refusal(url: &str) -> String {
     let connected = PostgresAdvisoryStore::connect(url).await;
     let Err(ConnectError::Unsafe(text)) = connected else { panic!("{connected:?}") };
@@ -26,10 +29,14 @@ async fn a_second_counter_is_refused_for_advisory_locks_only() {
     let role = format!("stranger_{}", database.name());
     admin.batch_execute(&format!("CREATE ROLE {role} LOGIN")).await.unwrap();
     let unprivileged = database.url().replace("postgres@", &format!("{role}@"));
+
+    // With a counter in each of two schemas, every user is refused advisory locks.
     for url in [&database.url(), &other, &unprivileged] {
         let text = refusal(url).await;
         assert!(text.contains("DROP SEQUENCE") && text.contains("other, public"), "{text}");
     }
+
+    // Leases still work, separately in each schema.
     for (url, schema) in [(&database.url(), "schema public"), (&other, "schema other")] {
         let store = PostgresStore::connect(url).await.unwrap();
         assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
@@ -39,6 +46,8 @@ async fn a_second_counter_is_refused_for_advisory_locks_only() {
             "{scope}"
         );
     }
+
+    // Advisory locks work again once the second counter is dropped.
     admin.batch_execute("DROP SEQUENCE other.tenure_v1_token").await.unwrap();
     let scope = format!(
         "database {} at 127.0.0.1:{}, token counter in schema public",
@@ -54,6 +63,8 @@ async fn init_adds_no_counter_beside_one_that_is_in_use() {
     let other = other_schema(&database).await;
     let refused = init(&other.replace("postgres:", "postgres+advisory:")).await;
     assert!(matches!(refused, Err(ConnectError::Unsafe(_))), "{refused:?}");
+
+    // After the first counter has been used, `init` creates only the lease tables in `other`.
     let first = held(1, execute(&database.advisory().await, &name("a"), acquire(1)).await);
     init(&other).await.unwrap();
     assert!(held(1, execute(&database.advisory().await, &name("b"), acquire(1)).await) > first);

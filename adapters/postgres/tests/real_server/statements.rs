@@ -1,4 +1,6 @@
-//! The conditions of single statements that the other tests do not reach.
+//! Tests of the conditions in single SQL statements that no other test exercises.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
 
 use std::time::Duration;
 
@@ -15,6 +17,8 @@ const EXPIRE: &str =
 #[tokio::test]
 async fn the_schema_as_text_serves_both_stores() {
     let database = Database::bare().await;
+
+    // The script can be run again, and can add advisory locks to an existing schema.
     for advisory in [false, true, true] {
         database.run(&format!("BEGIN; {} COMMIT", schema(advisory))).await;
         assert_eq!(
@@ -53,6 +57,8 @@ async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
     let store = database.store().await;
     let lock = name("a");
     let other = database.client().await;
+
+    // An open transaction grants the lock to attempt 1 for an hour, with token 7.
     let grant = "BEGIN; INSERT INTO tenure_v1_lease VALUES \
                  (sha256('a'), 'a', 7, decode(repeat('01', 16), 'hex'), now() + interval '1h')";
     other.batch_execute(grant).await.unwrap();
@@ -61,10 +67,14 @@ async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
         other.batch_execute("COMMIT").await.unwrap();
     });
     assert_eq!(reply.unwrap(), granted(1, 7));
+
+    // Another attempt is refused without waiting for the locked row, and the expiry is unchanged.
     other.batch_execute("BEGIN; SELECT FROM tenure_v1_lease FOR UPDATE").await.unwrap();
     let reply = execute(&store, &lock, acquire(2)).await.unwrap();
-    let hour = Duration::from_secs(3000)..;
-    assert!(matches!(reply, Reply::Busy { retry_after: Some(left), .. } if hour.contains(&left)));
+    let about_an_hour = Duration::from_secs(3000)..;
+    assert!(
+        matches!(reply, Reply::Busy { retry_after: Some(left), .. } if about_an_hour.contains(&left))
+    );
 }
 
 #[tokio::test]
@@ -74,17 +84,23 @@ async fn only_the_latest_value_of_the_holder_is_published() {
     let lock = name("a");
     let leader = |number, edition| Leader { nonce: nonce(1), token: token(number), edition };
     execute(&store, &lock, acquire(1)).await.unwrap();
+
+    // A wrong token and an earlier edition are refused. The same edition may be repeated.
     store.proclaim(&lock, leader(2, 1), b"not the holder").await.unwrap_err();
     for _ in 0..2 {
         store.proclaim(&lock, leader(1, 2), b"new").await.unwrap();
     }
     store.proclaim(&lock, leader(1, 1), b"old").await.unwrap_err();
     assert_eq!(*store.look(&lock).await.unwrap().unwrap().value, *b"new");
+
+    // The value of an advisory lock's leader is not shown for the lease of the same name.
     execute(&store, &name("other"), acquire(1)).await.unwrap();
     database
         .run("INSERT INTO tenure_v1_leader SELECT sha256('other'), 'advisory', 'other', 1, nonce, 1, '' FROM tenure_v1_leader")
         .await;
     assert_eq!(store.look(&name("other")).await.unwrap(), None);
+
+    // The next holder does not inherit the value, and starts again at edition 1.
     database.run(EXPIRE).await;
     execute(&store, &lock, acquire(2)).await.unwrap();
     assert_eq!(store.look(&lock).await.unwrap(), None);
@@ -97,13 +113,16 @@ async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
     let elsewhere = Database::new().await;
     let store = database.advisory().await;
     let lock = name("a");
-    // Any mark then stands for a valid token.
+    // A holder publishes its token in further advisory locks, its marks. With the counter this
+    // high, any lock that was mistaken for a mark would yield a valid token.
     database.run("SELECT setval('tenure_v1_token', 1::bigint << 42)").await;
     let number = Key::of(b"a").number();
     let high = number >> 32;
     let low = number as i32;
     let near = database.client().await;
     let far = elsewhere.client().await;
+
+    // Neither keys that differ in one bit, nor the two-key form, nor another database's lock count.
     let similar = format!(
         "SELECT pg_advisory_lock(({number}) # 1), pg_advisory_lock(({number}) # (1::bigint << 32)), \
          pg_advisory_lock({high}, {low})"
@@ -130,7 +149,9 @@ async fn similar_advisory_locks_are_not_mistaken_for_the_lock() {
     assert_eq!(readers.iter().map(|reader| reader.token).collect::<Vec<_>>(), [None]);
 }
 
-/// The reserve may be used only while `tenure_v1_intact` shows that the sequence has not gone back.
+/// `tenure_v1_reserve` holds a durable bound on the tokens, which moves in steps of 10,000. A crash
+/// empties `tenure_v1_intact`, and the sequence may then have gone back, so tokens continue above
+/// that bound. The test simulates a crash by emptying the table.
 #[tokio::test]
 async fn the_sequence_is_moved_past_the_reserve_only_after_a_crash() {
     let database = Database::new().await;

@@ -51,12 +51,15 @@ async fn a_row_lock_is_exclusive() {
     assert_eq!(row.get::<_, i64>(0), 42);
     let before = held.token(&store).await.unwrap();
 
+    // A second transaction gets the row only after the first has ended, and with a higher token.
     let second = two.transaction().await.unwrap();
     let taken = PgRowLock::try_acquire(&second, select, &[&7_i64]).await.unwrap();
     assert!(taken.is_none());
     first.commit().await.unwrap();
     let (held, _) = PgRowLock::try_acquire(&second, select, &[&7_i64]).await.unwrap().unwrap();
     assert!(held.token(&store).await.unwrap() > before);
+
+    // A query that locks no row is an error.
     let no_lock = "SELECT total FROM orders";
     PgRowLock::try_acquire(&second, no_lock, &[]).await.unwrap_err();
 }

@@ -17,6 +17,7 @@ pub(crate) struct Setting {
 pub(super) struct Section(pub(super) Vec<Setting>);
 
 impl Section {
+    /// Returns the last setting with this key, unless its value is empty.
     pub(super) fn get(&self, key: &str) -> Option<&Setting> {
         self.0.iter().rfind(|setting| setting.key == key).filter(|it| !it.value.is_empty())
     }
@@ -55,6 +56,7 @@ pub(super) fn parse(path: &Path, contents: &[u8]) -> Result<Vec<(String, Section
         section.lower_keys();
     }
 
+    // Every section inherits the keys of `[DEFAULT]`.
     if let Some((_, common)) = sections.iter().find(|(header, _)| header == "DEFAULT").cloned() {
         for (_, section) in &mut sections {
             section.inherit(common.clone());

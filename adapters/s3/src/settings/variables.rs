@@ -28,6 +28,7 @@ impl Variables {
     }
 
     pub(crate) fn new(mut values: HashMap<String, String>, home: Option<PathBuf>) -> Self {
+        // An empty path of a file is kept, because it turns the default file off.
         values.retain(|name, value| {
             !value.is_empty() || name == CONFIG_FILE || name == CREDENTIALS_FILE
         });
@@ -53,7 +54,8 @@ impl Variables {
         self.values.get(name).map(String::as_str)
     }
 
-    /// Returns the file that a variable names. Here, an empty one turns `default` off.
+    /// Returns the file that the variable `name` names, or else `default`. Returns `None` if the
+    /// variable is set but empty.
     pub(super) fn path(&self, name: &str, default: &str) -> Option<PathBuf> {
         let path = self.expand(self.get(name).unwrap_or(default));
         if path.is_empty() {

@@ -1,4 +1,4 @@
-//! Tests of the application lock store.
+//! Tests of the store that uses application locks (`sp_getapplock`), which end with their session.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -11,10 +11,12 @@ use tenure_store::{Inspection, Store as _};
 
 use crate::{applocks, asking::*, server};
 
+/// Returns the reply that grants attempt `number` a session lock with this token.
 fn held(number: u8, token_number: u64) -> Reply {
     Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Session }
 }
 
+/// Returns the refusal of a lock that is held with the token `holder`. 0 means an unknown token.
 fn busy(holder: u64) -> Reply {
     Reply::Busy { retry_after: None, holder: Token::new(holder) }
 }
@@ -31,6 +33,7 @@ async fn becomes_locked(server: &MockServer, lock: &str) {
     becomes(server, lock, true).await;
 }
 
+/// Waits until the server's lock is in the state `locked`.
 async fn becomes(server: &MockServer, lock: &str, locked: bool) {
     in_time(async {
         while server.model().is_locked(lock) != locked {
@@ -64,6 +67,7 @@ async fn a_lock_is_taken_kept_and_freed() {
     };
     assert_eq!(token, Token::new(1));
 
+    // Only the holder's attempt renews and releases the lock. The next grant has the next token.
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
@@ -77,6 +81,8 @@ async fn excludes_a_plain_client_that_locks_the_same_name() {
     let server = server().await;
     let store = applocks(&server).await;
     let hashed = "tenure:fc9d10309bf5e8294c9994114a7f8c5fcba2939390c40c932d36b11b";
+
+    // Each pair is a lock's name in Tenure and on the server. Reserved names are hashed.
     for (text, lock) in [("Nightly", "Nightly"), ("tenure:a", hashed)] {
         server.model().set_locked(lock, true);
         assert_eq!(execute(&store, &name(text), acquire(1)).await.unwrap(), busy(0));
@@ -91,6 +97,8 @@ async fn an_acquire_dropped_at_any_point_leaves_no_lock() {
     let server = server().await;
     let store = applocks(&server).await;
     let lock = name("a");
+
+    // Each round polls the acquire once more before dropping it.
     for polls in 0..40 {
         let mut acquiring = Box::pin(execute(&store, &lock, acquire(1)));
         for _ in 0..polls {
@@ -133,10 +141,14 @@ async fn a_lost_session_notifies_all_of_its_holders() {
             .await
             .unwrap();
     }
+
+    // Cutting the connection notifies both holders.
     proxy.cut();
     let lost: HashSet<_> =
         [in_time(received.recv()).await.unwrap(), in_time(received.recv()).await.unwrap()].into();
     assert_eq!(lost, [1, 2].map(|number| Input::SessionLost { nonce: nonce(number) }).into());
+
+    // Both leases are gone, and each lock can be acquired again with token 2.
     for (number, lock) in locks {
         becomes_free(&server, lock).await;
         let lock = name(lock);

@@ -75,6 +75,8 @@ async fn a_database_that_may_be_mirrored_may_lose_a_lease() {
 #[tokio::test]
 async fn the_azure_firewall_is_named() {
     let server = server().await;
+
+    // Error 40615 means that Azure's firewall does not allow the client's address.
     server.model().fail_next(40_615);
     let error = SqlServerStore::connect(&server.url("sqlserver")).await.unwrap_err().to_string();
     assert!(error.contains("refused") && error.contains("firewall"), "{error}");
@@ -110,6 +112,9 @@ async fn a_certificate_option_that_would_have_no_effect_is_refused() {
 async fn an_error_has_its_kind_and_the_servers_number_and_text() {
     let server = server().await;
     let store = leases(&server).await;
+
+    // The errors are: permission denied, no such table, cannot open the database, too many
+    // connections, database unavailable, and a number that Tenure does not know.
     for (number, kind) in [
         (229, ErrorKind::Permission),
         (208, ErrorKind::NotInitialised),

@@ -38,6 +38,8 @@ async fn an_error_says_whether_it_was_executed() {
     let lock = name("a");
     let temporary = Failure::Refused { permanent: false, retry_after: None };
     let permanent = Failure::Refused { permanent: true, retry_after: None };
+
+    // The errors are: lock timeout, permission denied, and session killed.
     for (number, failure) in [(1222, temporary), (229, permanent), (596, Failure::Unknown)] {
         server.model().fail_next(number);
         let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
@@ -74,7 +76,7 @@ async fn reconnects_when_the_server_falls_silent() {
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
 
-/// The host name may resolve to the primary by now.
+/// The store must open a new connection, because the host name may resolve to the primary by now.
 #[tokio::test]
 async fn reconnects_after_reaching_a_secondary_replica() {
     let server = server().await;
@@ -84,6 +86,7 @@ async fn reconnects_after_reaching_a_secondary_replica() {
     let connections = proxy.connections();
     in_time(async {
         while proxy.connections() == connections {
+            // Error 3906 means that the database is read-only.
             server.model().fail_next(3906);
             execute(&store, &name("a"), acquire(1)).await.unwrap_err();
         }

@@ -21,10 +21,12 @@ async fn server() -> MockServer {
     server
 }
 
+/// Connects the store that uses the lease table.
 async fn leases(server: &MockServer) -> SqlServerStore {
     SqlServerStore::connect(&server.url("sqlserver")).await.unwrap()
 }
 
+/// Connects the store that uses application locks.
 async fn applocks(server: &MockServer) -> SqlServerAppLockStore {
     SqlServerAppLockStore::connect(&server.url("sqlserver+applock")).await.unwrap()
 }

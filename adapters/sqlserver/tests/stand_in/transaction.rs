@@ -15,6 +15,7 @@ use tenure_store::{FenceError, Store as _};
 
 use crate::{applocks, asking::*, leases, server};
 
+/// Connects a plain client, as an application would.
 pub(crate) async fn client(server: &MockServer) -> TdsClient {
     let source = format!("tcp:127.0.0.1,{}", server.port());
     let mut context = ClientContext::with_data_source(&source);
@@ -62,8 +63,8 @@ async fn an_ended_transaction_gets_no_token() {
     assert!(held.token(&mut client, &store).await.is_err(), "another transaction");
 }
 
-/// The counter advances before the transaction is found to have ended. By then a session holds the
-/// lock.
+/// A request for a token first advances the counter, and only then finds that its transaction has
+/// ended. If a session holds the lock by then, that session must keep it.
 #[tokio::test]
 async fn a_late_token_request_does_not_disturb_the_new_holder() {
     let server = server().await;
@@ -124,6 +125,8 @@ async fn a_stale_token_error_reports_the_highest_token() {
 async fn install_retries_while_the_fence_is_locked() {
     let server = server().await;
     let store = leases(&server).await;
+
+    // Error 1222 is the timeout of a wait for a locked row.
     server.model().fail_next(1222);
     store.fences().unwrap().install(b"orders", token(34)).await.unwrap();
 }

@@ -23,7 +23,7 @@ use crate::wire::Value;
 /// The key of the row that holds the first token for new names. Pruning raises that token.
 const FLOOR: &[u8] = Key::FLOOR.as_bytes();
 
-/// The error of a pinned statement that runs in the wrong session.
+/// The error of a statement that must run in a particular session, but runs in another one.
 const NOT_PINNED: Outcome = Err(Some(50_019));
 
 /// The transaction manager's request that begins a transaction.
@@ -53,7 +53,7 @@ struct State {
     /// The names of the leases and counters, by key.
     names: HashMap<Vec<u8>, Vec<u8>>,
     fences: HashMap<Vec<u8>, i64>,
-    /// The notes that readers left at the fences. Not saved to the file.
+    /// What each fence records about its readers. Not saved to the file.
     notes: HashMap<Vec<u8>, Option<ReadNote>>,
     /// The holder records. Not saved to the file.
     holders: BTreeMap<HolderId, Vec<u8>>,
@@ -88,11 +88,13 @@ struct Lease {
     expires_at: i64,
 }
 
+/// The last token of an application lock, and the nonce to which it was given.
 struct Counter {
     token: i64,
     nonce: Vec<u8>,
 }
 
+/// The value that a leader has published. `edition` orders the values of one leader.
 struct Leader {
     token: i64,
     nonce: Vec<u8>,

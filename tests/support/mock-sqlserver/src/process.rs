@@ -1,3 +1,5 @@
+//! Runs the mock server as a separate process, which keeps its tables in a file.
+
 use std::{
     env,
     error::Error,
@@ -28,6 +30,8 @@ fn serve_at(spec: &str) -> Result<(), Box<dyn Error>> {
     let (port, folder) = spec.split_once(' ').ok_or("PORT FOLDER was expected")?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port.parse()?))?;
     let model = Model::open(&file(Path::new(folder)))?;
+
+    // The parent waits for this line before it connects.
     println!("serves");
     Ok(block_on(serve(listener, model))?)
 }

@@ -1,3 +1,5 @@
+//! Accepts connections, and answers each message of SQL Server's protocol (TDS) from the model.
+
 use std::{io, net::TcpListener as StdListener};
 
 use mssql_mock_tds::{
@@ -41,6 +43,7 @@ pub(crate) async fn serve(listener: StdListener, model: Model) -> io::Result<()>
     }
 }
 
+/// Answers one client's messages until its connection ends.
 async fn serve_connection(mut stream: TcpStream, session: &Session) -> io::Result<()> {
     let mut logged_in = false;
     loop {
@@ -59,7 +62,7 @@ async fn serve_connection(mut stream: TcpStream, session: &Session) -> io::Resul
             _ if !logged_in => error(LOGIN_FAILED),
             PacketType::SqlBatch => {
                 let text = parse_sql_batch(&body).map_err(io::Error::other)?;
-                batch(&text, session)
+                answer_batch(&text, session)
             }
             PacketType::RpcRequest => match parse_execute_sql(&body) {
                 Some((text, values)) => rows(session.execute(&text, &values)),
@@ -78,7 +81,8 @@ async fn serve_connection(mut stream: TcpStream, session: &Session) -> io::Resul
     }
 }
 
-fn batch(text: &str, session: &Session) -> Vec<u8> {
+/// Answers a batch of plain SQL. Only the schema's batches and the session's setup are recognised.
+fn answer_batch(text: &str, session: &Session) -> Vec<u8> {
     // `parse_sql_batch` has trimmed the text.
     if SCHEMA.iter().any(|batch| batch.trim() == text) {
         session.prepare();
@@ -88,6 +92,7 @@ fn batch(text: &str, session: &Session) -> Vec<u8> {
     packet(&build_done_token(0))
 }
 
+/// Encodes a statement's rows or its error as a response.
 fn rows(outcome: Outcome) -> Vec<u8> {
     let rows = match outcome {
         Ok(rows) if rows.is_empty() => return packet(&build_done_token(0)),
@@ -102,7 +107,7 @@ fn rows(outcome: Outcome) -> Vec<u8> {
     packet(result.get(PACKET_HEADER_SIZE..).unwrap_or_default())
 }
 
-/// Returns the type of a column's first value that is not null.
+/// Returns a column's type: that of its first text or binary value, or else `bigint`.
 fn kind(rows: &[Vec<Value>], index: usize) -> SqlDataType {
     let kind = |row: &Vec<Value>| match row[index] {
         Value::Integer(_) | Value::Null => None,
@@ -112,6 +117,7 @@ fn kind(rows: &[Vec<Value>], index: usize) -> SqlDataType {
     rows.iter().find_map(kind).unwrap_or(SqlDataType::BigInt)
 }
 
+/// Converts a cell to the protocol's value for a column of this type.
 fn value((cell, kind): (Value, &SqlDataType)) -> ColumnValue {
     match cell {
         Value::Integer(number) => ColumnValue::BigInt(number),
@@ -130,11 +136,12 @@ fn error(number: u32) -> Vec<u8> {
 }
 
 fn error_with_text(number: u32, text: &str) -> Vec<u8> {
+    // Severity 16 is an ordinary error, which leaves the connection open.
     let error = TerminalError::new(number, 16, text);
     build_query_result(&QueryResponse::error_only(error)).to_vec()
 }
 
-/// Splits `tokens` into as many packets as needed.
+/// Splits a response's bytes into as many packets as needed. TDS calls a response's parts tokens.
 fn packet(tokens: &[u8]) -> Vec<u8> {
     let mut packets = Vec::new();
     let parts = tokens.chunks(MAX_PACKET_SIZE - PACKET_HEADER_SIZE);

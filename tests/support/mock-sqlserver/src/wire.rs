@@ -65,6 +65,8 @@ impl From<Option<i64>> for Value {
 /// Returns the statement and parameter values of a call to `sp_executesql`.
 pub(crate) fn parse_execute_sql(body: &[u8]) -> Option<(String, Vec<Value>)> {
     let mut reader = Reader(body);
+
+    // Skip the headers. Their length includes its own 4 bytes.
     let headers = u32::from_le_bytes(reader.array()?);
     reader.take(usize::try_from(headers).ok()?.checked_sub(4)?)?;
     // The procedure is named by its ID, 10, and has no option flags.
@@ -80,6 +82,7 @@ pub(crate) fn parse_execute_sql(body: &[u8]) -> Option<(String, Vec<Value>)> {
     Some((text, values))
 }
 
+/// The bytes of a message that have not been read yet.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -93,6 +96,8 @@ impl<'a> Reader<'a> {
         self.take(N)?.try_into().ok()
     }
 
+    /// Reads one parameter: its name in UTF-16, which is skipped, its status, its type and its
+    /// value.
     fn parameter(&mut self) -> Option<Value> {
         let [name_length] = self.array()?;
         self.take(2 * usize::from(name_length))?;

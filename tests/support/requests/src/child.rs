@@ -1,4 +1,5 @@
-/// A forked child that only keeps its copies of the connections to one port, until it is dropped.
+/// A forked child process that keeps its inherited connections to one port open, and does nothing
+/// else. Dropping this value kills it.
 #[derive(Debug)]
 pub struct IdleChild(libc::pid_t);
 

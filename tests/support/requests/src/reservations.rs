@@ -1,4 +1,7 @@
-//! The rules of reservations (L20), for a store that has them.
+//! Checks that a long waiter reserves the next grant (L20), for a store that has reservations.
+//!
+//! Five callers compete for one lock. Each case is a list of steps that must happen in order. In a
+//! case's title, "it" is the reservation.
 
 use std::time::Duration;
 
@@ -17,7 +20,9 @@ use crate::{TTL, acquire, execute_with_notices, in_time, name, nonce, notices, r
 const TRY: usize = 0;
 /// A waiter that has just arrived.
 const NEW: usize = 1;
+/// A waiter that has waited long enough to reserve the next grant.
 const OLD: usize = 2;
+/// A waiter that has waited longer than `OLD`.
 const OLDER: usize = 3;
 /// The oldest waiter. It has no watch, so a release would not wake it.
 const UNWOKEN: usize = 4;
@@ -27,18 +32,24 @@ const AGES_MS: [Option<u32>; 5] = [None, Some(0), Some(60_000), Some(120_000), S
 /// An expected event. Its numbers are the indices of callers.
 #[derive(Clone, Copy, Debug)]
 enum Step {
+    /// The caller's acquire is granted.
     Granted(usize),
+    /// The caller's acquire is refused.
     Busy(usize),
+    /// The caller releases the lock.
     Release(usize),
+    /// The caller stops waiting.
     Leave(usize),
     /// The first caller is woken when the second leaves.
     WakeUpAfter(usize, usize),
     /// The caller is granted the lock after the reservation has expired.
     Expire(usize),
+    /// A listing shows neither the lock nor its reservation.
     NotListed,
 }
 
-/// Before each case, `TRY` has taken the lock, and `OLD` has been refused.
+/// The title and steps of each case. Before the steps, `TRY` has taken the lock and `OLD` has been
+/// refused, so `OLD` has the reservation.
 #[rustfmt::skip]
 const CASES: &[(&str, &[Step])] = &[
     ("reserved", &[Release(TRY), Busy(NEW), NotListed, Granted(OLD)]),
@@ -90,7 +101,8 @@ pub async fn follows_the_rules<S: Store>(connect: impl AsyncFn() -> S) {
     }
 }
 
-/// Returns the first step that does not happen.
+/// Runs a case, and fails with the first step that does not happen. Each acquire is sent together
+/// with `others` acquires of other locks.
 async fn run_case<S: Store>(
     stores: &[S],
     lock: &LockName,

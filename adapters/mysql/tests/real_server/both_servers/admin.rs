@@ -1,4 +1,4 @@
-//! Holder records, listing, breaking, and the upgrade of the schema.
+//! Tests of holder records, listing, breaking, and the upgrade of the schema.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -9,7 +9,7 @@ use tenure_store::{BreakOutcome, ErrorKind, Store as _};
 
 use crate::{asking::*, database::Database};
 
-/// Leaves the schema of the first release.
+/// Turns the current schema into that of the first release.
 const DOWNGRADE: &str = "DROP TABLE tenure_v1_holder; ALTER TABLE tenure_v1_lease DROP readers;
     ALTER TABLE tenure_v1_fence DROP read_at, DROP read_written";
 
@@ -79,11 +79,15 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     let [a, b] = ["a", "b"].map(name);
     let break_lock =
         async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
+
+    // Token 1 of `a` has expired. The live token 1 belongs to another lock.
     execute(&store, &a, acquire(1)).await.unwrap();
     let expire = "UPDATE tenure_v1_lease SET expires_at = '2000-01-01'";
     database.client().await.query_drop(expire).await.unwrap();
     execute(&store, &b, acquire(1)).await.unwrap();
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
+
+    // Once `a` is held again, only its new token breaks it.
     assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
     let BreakOutcome::Freed { remaining: Some(left) } = break_lock(2).await else { panic!() };
@@ -96,7 +100,7 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
 async fn get_lock_locks_are_listed_by_their_own_names_and_are_not_broken() {
     let database = Database::new().await;
     let store = MySqlGetLockStore::connect(&database.url()).await.unwrap();
-    // Only the first two are the server's names; the others are hashed.
+    // The server locks the first two under these very names, and the others under a hash.
     let long = "listed".repeat(11);
     let held = ["listed", "listed@[`~", "Listed", "listed é", "tenure:listed", &long].map(name);
     for lock in held.iter().chain([&name("listed-free")]) {
@@ -108,6 +112,7 @@ async fn get_lock_locks_are_listed_by_their_own_names_and_are_not_broken() {
     let admin = store.admin().unwrap();
     assert_eq!(listed[0], admin.status(&listed[0].name).await.unwrap());
 
+    // A break is refused, and the message names the session to kill instead.
     let error = admin.break_lock(&held[0], token(1)).await.unwrap_err();
     let text = error.to_string();
     let session = listed[0].grants[0].holder.as_ref().unwrap();

@@ -1,4 +1,4 @@
-//! Each error has its kind, the server's number and text, and a remedy.
+//! Tests that each error has its kind, the server's error number and text, and a remedy.
 
 use tenure_core::Failure;
 use tenure_mysql::{
@@ -24,6 +24,9 @@ async fn a_failed_connect_says_why() {
     init(&url(server.port(), "app")).await.unwrap();
     let at =
         |login: &str, rest: &str| format!("mysql://{login}@127.0.0.1:{}/{rest}", server.port());
+
+    // Checks that both stores fail with this kind, with `code` in the error number, and with
+    // `words` in the message. No password may be shown; most of them start with `hunter`.
     let check = async |url: String, kind, code: &str, words: [&str; 2]| {
         let lease = MySqlStore::connect(&url).await.unwrap_err();
         for error in [lease, MySqlGetLockStore::connect(&url).await.unwrap_err()] {
@@ -50,6 +53,7 @@ async fn a_failed_connect_says_why() {
     let unknown = ["Unknown database 'typo'", "create the database"];
     check(at("root", "typo"), ErrorKind::InvalidAddress, "1049", unknown).await;
 
+    // Use up the ten connections: the administrator has one, and nine more are opened.
     let mut others = Vec::new();
     let opts =
         OptsBuilder::from_opts(Opts::from_url(&at(app, "app")).unwrap()).prefer_socket(false);
@@ -101,6 +105,7 @@ async fn a_failed_request_or_reconnect_says_why() {
     let store = MySqlStore::connect(&url).await.unwrap();
     let lock = name("a");
 
+    // The user has no privilege on the table of leaders.
     let error = store.leaders().unwrap().look(&lock).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("1142")), "{error}");
     assert!(error.to_string().contains("command denied to user"), "{error}");
@@ -110,6 +115,7 @@ async fn a_failed_request_or_reconnect_says_why() {
     assert_eq!((error.failure(), error.code()), (Failure::Unknown, Some("31000")));
     assert!(error.to_string().ends_with("error 31000: no *** today"), "{error}");
 
+    // The reconnection fails, because the password has changed.
     admin.query_drop(format!("ALTER USER {user} IDENTIFIED BY 'rotated'")).await.unwrap();
     let error = execute(&store, &lock, acquire(1)).await.unwrap_err();
     assert_eq!((error.kind(), error.code()), (ErrorKind::Authentication, Some("1045")), "{error}");

@@ -1,4 +1,7 @@
-//! Pruning removes free locks, and no token goes back.
+//! Tests of pruning, which deletes the rows of free locks without letting a token go back.
+//!
+//! The *floor* is a table-wide minimum for the tokens of locks that have no row. It is kept in a
+//! row named `tenure:floor`, and pruning raises it before it deletes anything.
 
 use std::cell::{Cell, RefCell};
 
@@ -27,7 +30,7 @@ async fn take(store: &impl Store, lock: &str) -> u64 {
 }
 
 /// Acquires and releases `lock`, and returns the token.
-async fn cycle(store: &impl Store, lock: &str) -> u64 {
+async fn use_once(store: &impl Store, lock: &str) -> u64 {
     let token = take(store, lock).await;
     assert_eq!(execute(store, &name(lock), release(1)).await.unwrap(), Reply::Released);
     token
@@ -39,10 +42,12 @@ async fn lead(store: &impl Store, lock: &str) {
     store.leaders().unwrap().proclaim(&name(lock), leader, b"here").await.unwrap();
 }
 
+/// Prunes, and returns the number of locks that were removed.
 async fn prune(store: &impl Store) -> u64 {
     store.pruner().unwrap().prune().await.unwrap()
 }
 
+/// Returns the names in the table `tenure_v1_{table}`, in order.
 async fn names(admin: &mut Conn, table: &str) -> Vec<String> {
     admin.query(format!("SELECT name FROM tenure_v1_{table} ORDER BY name")).await.unwrap()
 }
@@ -94,15 +99,19 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
         rows.join(", ")
     );
     admin.query_drop(insert).await.unwrap();
+
+    // Also add a free lock with a leader's value and a fence, a held lock with a high token, and a
+    // free lock whose tokens are used up.
     lead(&store, "resigned").await;
     execute(&store, &name("resigned"), release(1)).await.unwrap();
     store.fences().unwrap().install(b"resigned", token(1)).await.unwrap();
     take(&store, "high").await;
     admin.query_drop("UPDATE tenure_v1_lease SET token = 9000 WHERE name = 'high'").await.unwrap();
-    cycle(&store, "last").await;
+    use_once(&store, "last").await;
     let exhaust = "UPDATE tenure_v1_lease SET token = 9223372036854775807 WHERE name = 'last'";
     admin.query_drop(exhaust).await.unwrap();
 
+    // The 1,200 jobs and `resigned` go. The next token is above all of theirs.
     assert_eq!(prune(&store).await, 1201);
     assert_eq!(names(&mut admin, "lease").await, ["held", "high", "last", "tenure:floor"]);
     assert_eq!(names(&mut admin, "leader").await, ["held"]);
@@ -113,7 +122,7 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     );
     assert_eq!(take(&store, "job 1200").await, 1201);
 
-    // A lower token does not lower the floor, which is an ordinary name as well.
+    // Pruning a lower token does not lower the floor. A lock may also be named `tenure:floor`.
     execute(&store, &name("held"), release(1)).await.unwrap();
     assert_eq!(prune(&store).await, 1);
     assert_eq!(take(&store, "tenure:floor").await, 1201);
@@ -131,7 +140,7 @@ async fn the_counters_of_free_get_locks_go() {
     lead(&store, &hashed).await;
     lead(&store, &free).await;
     execute(&store, &name(&free), release(1)).await.unwrap();
-    assert_eq!(cycle(&store, &free).await, 2);
+    assert_eq!(use_once(&store, &free).await, 2);
     lead(&database.store().await, "lease").await;
 
     assert_eq!(prune(&store).await, 1);
@@ -164,10 +173,10 @@ async fn an_acquire_that_has_read_the_floor_holds_up_the_prune() {
         let pruner = database.store().await;
         let mut admin = database.client().await;
         if has_floor {
-            cycle(&store, "earlier").await;
+            use_once(&store, "earlier").await;
             prune(&store).await;
         }
-        let before = cycle(&store, "a").await;
+        let before = use_once(&store, "a").await;
         close_gate(&mut admin, "a").await;
         let (after, ()) = tokio::join!(take(&store, "a"), async {
             until_state(&mut admin, "User lock").await;
@@ -195,10 +204,10 @@ async fn what_changes_during_a_prune_stays() {
     let database = Database::new().await;
     let store = database.store().await;
     let mut admin = database.client().await;
-    cycle(&store, "earlier").await;
+    use_once(&store, "earlier").await;
     prune(&store).await;
     for lock in ["free", "held again", "used again"] {
-        cycle(&store, lock).await;
+        use_once(&store, lock).await;
     }
     let changes = "
         UPDATE tenure_v1_lease SET expires_at = UTC_TIMESTAMP() + INTERVAL 1 HOUR
@@ -302,13 +311,13 @@ async fn only_the_pruner_needs_more_privileges_and_no_table_is_added() {
     admin.query_drop(setup).await.unwrap();
     let url = database.url().replace("root@", &format!("{user}@"));
     let store = MySqlStore::connect(&url).await.unwrap();
-    assert_eq!(cycle(&store, "a").await, 1);
+    assert_eq!(use_once(&store, "a").await, 1);
     let error = store.pruner().unwrap().prune().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Permission, "{error}");
     assert!(error.to_string().contains("LOCK TABLES"), "{error}");
 
     assert_eq!(prune(&database.store().await).await, 1);
-    assert_eq!(cycle(&store, "a").await, 2, "a connected client uses the new floor");
+    assert_eq!(use_once(&store, "a").await, 2, "a connected client uses the new floor");
 
     let grants = format!("GRANT SELECT, INSERT, UPDATE, DELETE, LOCK TABLES ON {user}.* TO {user}");
     admin
@@ -333,7 +342,7 @@ async fn a_client_that_knows_no_floor_still_shares_the_lock() {
     let store = database.store().await;
     let mut old = database.client().await;
     old.query_drop(SESSION).await.unwrap();
-    cycle(&store, "earlier").await;
+    use_once(&store, "earlier").await;
     prune(&store).await;
     assert_eq!(take(&store, "a").await, 2);
     old.query_drop(OLD_ACQUIRE).await.unwrap();

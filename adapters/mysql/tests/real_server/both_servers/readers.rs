@@ -1,4 +1,7 @@
-//! Shared leases, and fences for readers.
+//! Tests of shared leases, and of fences for readers.
+//!
+//! A reader's request takes two statements: it reads the lock's row with its list of readers, and
+//! then writes the row on condition that its decision still holds.
 
 use tenure_core::{ReadToken, Reply, RequestKind, Token};
 use tenure_dialects::{
@@ -83,6 +86,8 @@ async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
     let joins = async |number| {
         execute(&readers, &lock, acquire(number)).await.unwrap();
     };
+
+    // Another reader joins during each of the acquire, renewal and release of the slow attempt 9.
     joins(1).await;
     assert_eq!(
         delayed(&database, "a", acquire(9), async || joins(2).await).await,
@@ -92,6 +97,8 @@ async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
     assert_eq!(renewed, Some(Reply::Renewed { term: TTL }));
     let released = delayed(&database, "a", release(9), async || joins(4).await).await;
     assert_eq!(released, Some(Reply::Released));
+
+    // Only the slow reader, which had token 3, has left.
     let status = readers.admin().unwrap().status(&lock).await.unwrap();
     let tokens: Vec<_> = status.grants.iter().map(|grant| grant.token.unwrap().get()).collect();
     assert_eq!(tokens, [1, 2, 4, 5]);
@@ -111,7 +118,8 @@ async fn a_write_that_was_overtaken_changes_nothing() {
         let reply = execute(&store, &name(lock), acquire(9)).await;
         assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
     };
-    // The writer leaves the list behind.
+    // A writer reclaims the lock between the read and the write of each kind of request. The old
+    // list of readers stays in the row, and must not count.
     assert_eq!(
         delayed(&database, "create", acquire(1), async || writer_reclaims("create").await).await,
         None
@@ -129,6 +137,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
         assert_eq!(execute(&readers, &name(lock), renew(1)).await.unwrap(), Reply::Gone);
     }
 
+    // Other readers change the list between the read and the write.
     read("a", acquire(1)).await;
     let twice = delayed(&database, "a", acquire(2), async || read("a", acquire(2)).await).await;
     assert_eq!(twice, None, "a nonce has one entry");
@@ -143,6 +152,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
     let stale = delayed(&database, "a", release(4), async || read("a", renew(3)).await).await;
     assert_eq!(stale, None, "it would undo the other's renewal");
 
+    // The lock is used and pruned between the read and the write.
     let pruned = delayed(&database, "b", acquire(1), async || {
         read("b", acquire(2)).await;
         read("b", release(2)).await;

@@ -1,4 +1,5 @@
-//! The conditions of the statements, one by one. `tests/verification/mutants/stores/mysql.toml` lists them.
+//! Tests each condition in the SQL statements. The mutants in
+//! `tests/verification/mutants/stores/mysql.toml` list those conditions.
 
 use tenure_core::{Leader, Promise, Reply, RequestKind, Token};
 use tenure_dialects::{
@@ -18,6 +19,7 @@ use crate::{
 
 const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = '2001-01-01'";
 
+/// Returns the leader that is attempt `number` with this token. `edition` orders its values.
 fn leader(number: u8, token_number: u64, edition: u32) -> Leader {
     Leader { nonce: nonce(number), token: token(token_number), edition }
 }
@@ -32,6 +34,8 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
     let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
+
+    // Requests with another nonce, or for another lock, leave the row unchanged.
     assert!(matches!(execute(&store, &lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert_eq!(store.inspect(&other).await.unwrap(), Inspection::Free);
     for (lock, request) in
@@ -41,6 +45,7 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     }
     assert_eq!(admin.query_first(row).await.unwrap(), before);
 
+    // An expired lease cannot be renewed. Acquiring it again gives a new token, even to its holder.
     admin.query_drop(EXPIRE).await.unwrap();
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
@@ -50,7 +55,8 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
-/// InnoDB may show a commit before it is on disk, and only a statement that changes a row waits for it.
+/// InnoDB may show a commit before it is on disk, and only a statement that changes a row waits for
+/// the disk. So a repeated acquire adds one microsecond to the expiry.
 #[tokio::test]
 async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
     let database = Database::new().await;
@@ -70,6 +76,7 @@ async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
     // The first repeat has not raised the stored token.
     assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
 
+    // A reader's repeated acquire does the same.
     for reader in [1, 2] {
         execute(&readers, &name("b"), acquire(reader)).await.unwrap();
     }
@@ -89,6 +96,7 @@ async fn only_the_holders_latest_value_is_published() {
     publish(&MySqlGetLockStore::connect(&database.url()).await.unwrap(), &database).await;
 }
 
+/// Checks that only the current holder publishes a value, and never an earlier edition.
 async fn publish(store: &impl Store, database: &Database) {
     let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
     let leaders = store.leaders().unwrap();
@@ -103,6 +111,7 @@ async fn publish(store: &impl Store, database: &Database) {
     assert_eq!(visible(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
     assert_eq!(visible(&other).await, None);
 
+    // A former holder cannot publish, and the next one does not inherit its value.
     execute(store, &lock, release(1)).await.unwrap();
     leaders.proclaim(&lock, leader(1, 1, 6), b"released").await.unwrap_err();
     execute(store, &lock, acquire(2)).await.unwrap();
@@ -145,6 +154,7 @@ async fn a_get_lock_shows_only_its_own_holders_token() {
     }
     assert_eq!((visible(&a).await, visible(&b).await), (Some(1), Some(2)));
 
+    // A plain client's lock has no token, although the counter still has the previous holder's.
     execute(&store, &name(&a), release(1)).await.unwrap();
     let mut plain = database.client().await;
     plain.exec_drop("DO GET_LOCK(?, 0)", (&a,)).await.unwrap();

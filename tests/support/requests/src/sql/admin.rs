@@ -1,3 +1,5 @@
+//! Checks of holder records, listings and the upgrade of the schema.
+
 use std::time::SystemTime;
 
 use tenure_core::{ReadToken, Reply, Token};
@@ -36,6 +38,8 @@ pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() ->
         let grants = admin.status(lock).await.unwrap().grants;
         grants.into_iter().map(|grant| grant.info.unwrap().label.unwrap()).collect::<Vec<_>>()
     };
+
+    // Each exclusive grant's record replaces the previous one. The second row is that of `other`.
     acquire_with_label(store, &other, 9).await;
     for number in 1..4 {
         acquire_with_label(store, &lock, number).await;
@@ -50,6 +54,8 @@ pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() ->
                 execute(&readers, &lock, release(number)).await.unwrap();
             }
         }
+
+        // The four rows are those of readers 2 and 4, of the latest reader, and of `other`.
         assert_eq!((labels(&lock).await, count().await), (vec!["2".into(), "4".into()], 4));
         store.pruner().unwrap().prune().await.unwrap();
         assert_eq!(labels(&lock).await, ["2", "4"], "pruning keeps a lock that readers hold");
@@ -57,6 +63,8 @@ pub async fn records_do_not_pile_up(store: &impl Store, count: impl AsyncFn() ->
             assert_eq!(execute(&readers, &lock, release(number)).await.unwrap(), Reply::Released);
         }
     }
+
+    // Pruning leaves only the record of the lock that is still held.
     store.pruner().unwrap().prune().await.unwrap();
     assert_eq!((labels(&other).await, count().await), (vec!["9".into()], 1));
     execute(store, &other, release(9)).await.unwrap();
@@ -68,6 +76,8 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     let admin = store.admin().unwrap();
     let fences = store.fences().unwrap();
     let lock = name("old");
+
+    // Exclusive locks, fences for writers, listings and pruning work on the old schema.
     let Ok(Reply::Granted { token: held, .. }) = execute(store, &lock, acquire(1)).await else {
         panic!("no exclusive lock");
     };
@@ -76,6 +86,7 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
     assert_eq!(list_all(store, b"").await.len(), 1);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 0);
 
+    // Readers and holder records do not, and their errors say how to upgrade.
     let readers = store.shared().unwrap();
     let reader = ReadToken::new(6).unwrap();
     let store_error = |result| match result {
@@ -92,6 +103,7 @@ pub async fn works_before_the_upgrade(store: &impl Store, upgrade: impl AsyncFnO
         assert!(error.to_string().contains("`tenure store init URL`"), "{error}");
     }
 
+    // The upgrade keeps the lease and the fence, and readers work afterwards.
     upgrade().await;
     assert!(matches!(execute(&readers, &lock, acquire(2)).await, Ok(Reply::Busy { .. })));
     assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);

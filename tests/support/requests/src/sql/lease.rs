@@ -1,4 +1,6 @@
-//! Checks of a lease table.
+//! Checks of a store that keeps its leases in an SQL table.
+//!
+//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
 
 use std::time::Duration;
 
@@ -16,17 +18,22 @@ const PERMANENT: Failure = Failure::Refused { permanent: true, retry_after: None
 pub async fn is_acquired_renewed_and_released(store: &impl Store) {
     let lock = name("nightly");
     assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+
+    // A second attempt and an inspection both report the holder's token and its remaining time.
     let busy = execute(store, &lock, acquire(2)).await.unwrap();
-    let is_left = |left: Option<Duration>| left.is_some_and(|left| left <= TTL && left > TTL / 2);
+    let is_most_of_ttl =
+        |left: Option<Duration>| left.is_some_and(|left| left <= TTL && left > TTL / 2);
     assert!(
-        matches!(busy, Reply::Busy { retry_after, holder } if is_left(retry_after) && holder == Token::new(1)),
+        matches!(busy, Reply::Busy { retry_after, holder } if is_most_of_ttl(retry_after) && holder == Token::new(1)),
         "{busy:?}"
     );
     let held = store.inspect(&lock).await.unwrap();
     assert!(
-        matches!(held, Inspection::Held { token, remaining, .. } if is_left(remaining) && token == Token::new(1)),
+        matches!(held, Inspection::Held { token, remaining, .. } if is_most_of_ttl(remaining) && token == Token::new(1)),
         "{held:?}"
     );
+
+    // After a renewal and a release, the next grant has the next token.
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
@@ -38,6 +45,8 @@ pub async fn is_acquired_renewed_and_released(store: &impl Store) {
 pub async fn obeys_only_the_holder(store: &impl Store) {
     let lock = name("holder");
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+
+    // The repeated acquire returns the same grant.
     for _ in 0..2 {
         assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     }
@@ -55,18 +64,22 @@ pub async fn obeys_only_the_holder(store: &impl Store) {
 pub async fn expires_and_is_never_shortened(store: &impl Store) {
     let lock = name("nightly");
     let term = Duration::from_micros(1);
+
+    // The first lease expires almost at once, and attempt 2 then gets the lock.
     execute(store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false })
         .await
         .unwrap();
     in_time(async { while execute(store, &lock, acquire(2)).await.unwrap() != granted(2, 2) {} })
         .await;
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
+
+    // A renewal for one microsecond leaves the second lease held.
     let shorter = RequestKind::Renew { nonce: nonce(2), term };
     assert_eq!(execute(store, &lock, shorter).await.unwrap(), Reply::Renewed { term });
     assert!(matches!(execute(store, &lock, acquire(3)).await.unwrap(), Reply::Busy { .. }));
 }
 
-/// Checks that names are compared as bytes, and have at most 4,096.
+/// Checks that names are compared as bytes, and may be up to 4,096 bytes long.
 pub async fn accepts_any_name(store: &impl Store) {
     let names: [&[u8]; 9] = [
         b"a",
@@ -136,8 +149,9 @@ pub async fn locks_without_elections(store: &impl Store, lock: &LockName) {
     assert_eq!(execute(store, lock, release(1)).await.unwrap(), Reply::Released);
 }
 
-/// Checks that a lease and a session lock of one name have their own leaders. They are held under
-/// the nonces 1 and 2, with the tokens 1 and `session_token`.
+/// Checks that a lease and a session lock of the same name each have their own leader. The caller
+/// must hold the lease as attempt 1 with token 1, and the session lock as attempt 2 with
+/// `session_token`.
 pub async fn elections_are_separate(
     (lease, session): (&impl Store, &impl Store),
     lock: &LockName,

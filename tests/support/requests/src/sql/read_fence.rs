@@ -3,8 +3,10 @@ use tenure_store::{FenceError, Fences};
 
 use crate::requests::token;
 
-/// Checks that `fences` gives the verdicts of a [`SharedFence`]. `w` is a write, `i` installs a reader
-/// and `a` admits one.
+/// Checks that `fences` accepts and rejects the same tokens as the in-memory [`SharedFence`].
+///
+/// Each step of a history is a letter and a token: `w` admits a write, `i` installs a reader, and
+/// `a` admits a reader. The last history uses the highest tokens that a signed 64-bit column holds.
 pub async fn follows_the_shared_fence(fences: &dyn Fences) {
     let histories = [
         "a5 w1 i4 i3 a2 w1 w3 a4 w6 a4 i5 a7 w6 i8 w6 a7 a5 i7 w7 w9 a8",

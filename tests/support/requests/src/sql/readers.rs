@@ -1,3 +1,9 @@
+//! Checks of shared locks in a lease table.
+//!
+//! The row of a lock that readers hold has a *reader list*, with one entry for each reader. A
+//! *vector* is a line of `readers.tsv`: a stored list, a request, and the expected outcome and
+//! list.
+
 use std::{
     collections::BTreeSet,
     sync::Arc,
@@ -12,8 +18,9 @@ use crate::requests::{TTL, acquire, execute, granted, name, release, renew, toke
 
 const VECTORS: &str = include_str!("../../../../../adapters/dialects/tests/readers.tsv");
 
-/// The vectors' times are stretched by this factor, so that the time that a test takes does not count.
+/// The vectors' times are multiplied by this factor, so that the test's own duration is negligible.
 const STRETCH: i64 = 1000;
+/// One second in microseconds, the unit of all times here.
 const SECOND: i64 = 1_000_000;
 
 // The positions in a reader list's entry, which is `nonce:token:expiry`.
@@ -54,6 +61,7 @@ pub async fn follows_the_vectors(
         let to_vector = |time: i64| now + ((time - real_now) / STRETCH).div_euclid(SECOND) * SECOND;
         let request: Vec<_> = request.split(' ').collect();
 
+        // Store the vector's row. An acquire's fourth word is the token that the row issues next.
         let highest = fields(stored, TOKEN_FIELD).max().unwrap_or(1);
         let latest = if outcome == "malformed" { None } else { fields(stored, EXPIRY_FIELD).max() };
         let before = StoredRow {
@@ -63,6 +71,7 @@ pub async fn follows_the_vectors(
         };
         write(case, &before).await;
 
+        // Send the request, and compare its reply.
         let actual = run_vector(store, case, &request).await;
         let expected = match outcome.split(' ').collect::<Vec<_>>()[..] {
             ["joined" | "listed", token] => format!("granted {token}"),
@@ -72,6 +81,7 @@ pub async fn follows_the_vectors(
         };
         assert_eq!(actual, expected, "{case}");
 
+        // Compare the row that the request has left.
         let mut after = read(case).await;
         if outcome.starts_with("listed")
             && let Some(row) = &mut after
@@ -98,6 +108,8 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
     let writer = &stores[0];
     let lock = name("crowd");
     let readers: Vec<_> = stores.iter().map(|store| store.shared().unwrap()).collect();
+
+    // Sends one request for each of the readers at once, with a TTL that outlasts the test.
     let all = async |request: fn(u8) -> RequestKind| {
         let mut requests = JoinSet::new();
         for (number, store) in (0..128).zip(readers.iter().cycle()) {
@@ -113,6 +125,9 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
         }
         requests.join_all().await
     };
+
+    // Each reader gets its own token. The list is then full, so attempt 200 is refused in both
+    // modes.
     let tokens = all(acquire).await.into_iter().map(|reply| {
         let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
         token
@@ -120,15 +135,20 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
     assert_eq!(tokens.collect::<BTreeSet<_>>(), (1..=128).map(token).collect());
     assert!(matches!(execute(&readers[0], &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
     assert!(matches!(execute(writer, &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
+
+    // All readers renew and release, which frees the lock.
     assert_eq!(all(renew).await, [Reply::Renewed { term: TTL * 100 }; 128]);
     assert_eq!(all(release).await, [Reply::Released; 128]);
     assert_eq!(writer.inspect(&lock).await.unwrap(), Inspection::Free);
+
+    // The writer now gets the next token. Readers can neither join nor release its lease.
     assert_eq!(execute(writer, &lock, acquire(200)).await.unwrap(), granted(200, 129));
     assert!(matches!(execute(&readers[0], &lock, acquire(1)).await, Ok(Reply::Busy { .. })));
     assert_eq!(execute(&readers[0], &lock, release(200)).await.unwrap(), Reply::Gone);
 }
 
-/// Asks again only after the timeout for a locked row, which a slow disk can cause.
+/// Sends `request`, and repeats it only if the wait for a locked row timed out, which a slow disk
+/// can cause. PostgreSQL reports that as 55P03, and MySQL as 1205.
 async fn ask_with_retries(store: &impl Store, lock: &LockName, request: RequestKind) -> Reply {
     loop {
         match execute(store, lock, request).await {
