@@ -5,7 +5,8 @@ use crate::clock;
 /// This many connects may fail in a row without a pause.
 const FREE_FAILURES: u8 = 3;
 const FIRST_PAUSE_MICROS: u32 = 400_000;
-/// The longest pause is 25.6 s. A lease adds up to 4 s before its next request, which makes 30 s.
+/// How often the pause doubles. The longest is 25.6 s, and a lease adds up to 4 s before its next
+/// request, which makes 30 s.
 const DOUBLINGS: u8 = 6;
 /// The jitter counts in parts of this size, so that its highest value takes off about a half.
 const JITTER_SCALE: u32 = 512;
@@ -13,7 +14,8 @@ const JITTER_SCALE: u32 = 512;
 /// The pause between connects that keep failing, each of which may cost a TLS handshake.
 pub(crate) struct Backoff {
     failures: u8,
-    /// Shortens the pause by up to a half, so that devices do not return together.
+    /// Shortens the pause by up to a half, so that many devices do not reconnect at the same
+    /// moment.
     jitter: u8,
     pub(crate) until: Instant,
 }

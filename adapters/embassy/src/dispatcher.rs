@@ -1,4 +1,7 @@
 //! Connects the locks' machines to the sans-IO Redis session.
+//!
+//! Each connection starts with a *marker*: a unique command whose reply separates this connection's
+//! replies from older ones on the same line.
 
 use core::{
     cell::RefCell,
@@ -33,8 +36,8 @@ pub(crate) struct Dispatcher<'a, S> {
     session: Session<Marked<S>>,
     /// The request in flight, and its lock.
     current: Option<(&'a Slot<'a>, Request)>,
-    /// Why the last connection never became ready. After a slow connect, no request is left to get
-    /// it.
+    /// Why the last connection never became ready. It is kept for the next request, because after a
+    /// slow connect the request that started it has already failed.
     setup_error: Option<Error>,
     /// The cause of the session's next report, if the socket has failed.
     socket_error: Option<embedded_io_async::ErrorKind>,

@@ -92,7 +92,7 @@ impl fmt::Debug for Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            // The dialect's advice refers to an address.
+            // The dialect's advice refers to a URL, which this client does not have.
             Cause::Redis(client::Error::Server { reply, .. }) if reply.code() == "NOAUTH" => f
                 .write_str(
                     "the login is missing or was refused: check the user and password (NOAUTH)",

@@ -18,7 +18,8 @@ pub(crate) trait Machine {
 
     fn poll(&mut self) -> Next;
 
-    /// Returns the alarm if the next output is a request. See [`postponed`].
+    /// If the next output is a request, returns when the machine next needs the time. See
+    /// [`postponed`].
     fn postponed(&self) -> Option<Instant>;
 
     fn held(&self) -> Option<Held>;
@@ -28,7 +29,8 @@ pub(crate) trait Machine {
     /// Passes the request's command to `send`, unless the request has become obsolete.
     fn command(&self, name: &str, request: &Request, send: Sender<'_>) -> Result<(), UsageError>;
 
-    /// Takes the reply, or only its start, and returns whether it is a possible one.
+    /// Passes the reply to the machine, and returns whether it is a possible reply to `request`.
+    /// Unless `is_whole` is set, `text` is only its start.
     fn read(&mut self, request: &Request, text: &[u8], is_whole: bool) -> bool;
 
     fn fail(&mut self, request: &Request, failure: Failure, _: Error) {
@@ -60,8 +62,8 @@ pub(crate) enum Kind {
 }
 
 impl Request {
-    /// Returns what makes a new connection's marker unique. An observer has no entropy, only the
-    /// time.
+    /// Returns the value that makes a new connection's marker unique. An observer has no entropy,
+    /// so its read uses the time.
     pub(crate) fn nonce(&self) -> Nonce {
         match self.kind {
             Kind::Lease(kind) => kind.nonce(),

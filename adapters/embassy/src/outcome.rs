@@ -22,6 +22,7 @@ impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(cause) = self.cause {
             let is_refused = matches!(self.reason, DenyReason::Failed(Failure::Refused { .. }));
+            // Some causes are shown alone. The others follow the reason below.
             match cause.kind() {
                 ErrorKind::Connection | ErrorKind::Timeout | ErrorKind::Protocol => {}
                 ErrorKind::Login | ErrorKind::Permission | ErrorKind::Server if is_refused => {}

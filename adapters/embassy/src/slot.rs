@@ -1,3 +1,5 @@
+//! The state of one lock, called its *slot*, which its handles and the runner share.
+
 use core::{
     cell::{Ref, RefCell, RefMut},
     future::poll_fn,
@@ -25,7 +27,7 @@ pub(crate) struct State<M: ?Sized = dyn Machine> {
     pub(crate) status: Status,
     /// Whether the last acquire has ended, including its release.
     pub(crate) is_closed: bool,
-    /// The highest token seen, if a grant was not above it.
+    /// The highest token seen before, if the current grant's token is not above it.
     pub(crate) went_back: Option<Token>,
     pub(crate) last_error: Option<Error>,
     waiters: Waiters,
@@ -90,12 +92,12 @@ impl Slot<'_> {
         self.change().machine.handle(Input::Release);
     }
 
-    /// Waits until `check` finds something.
+    /// Waits until `check` returns `Some`, and returns that value.
     pub(crate) fn until<T>(&self, check: impl Fn(&State) -> Option<T>) -> impl Future<Output = T> {
         poll_fn(move |cx| self.poll_until(cx, &check))
     }
 
-    /// Advances the machine, and returns `Ready` if `check` finds something.
+    /// Advances the machine, and returns `Ready` if `check` returns `Some`.
     pub(crate) fn poll_until<T>(
         &self,
         cx: &mut Context<'_>,

@@ -9,8 +9,8 @@ const POLL_MICROS: u64 = 20_000;
 
 /// The tasks that wait on one lock.
 ///
-/// embassy-sync's registrations wake the others when they are full, so that one task too many makes
-/// them all spin.
+/// It does not use embassy-sync's registrations. Those wake the other tasks when they are full, so
+/// one task too many would make them all spin.
 #[derive(Default)]
 pub(crate) struct Waiters([Option<Waker>; 4]);
 

@@ -1,3 +1,5 @@
+//! The admin requests: the status of a lock, listings, holder records and breaking a lock.
+
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -22,7 +24,7 @@ const PAGE: u16 = 1000;
 /// How many of a page's locks are read at the same time.
 const CONCURRENCY: usize = 32;
 
-/// How many keys that may be application data a status names.
+/// The most warnings in a status about keys that may be application data.
 const MAX_WARNINGS: usize = 3;
 
 impl Admin for Shared {

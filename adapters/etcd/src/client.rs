@@ -1,3 +1,5 @@
+//! Sends the dialect's operations to a cluster, and reconnects or logs in again when needed.
+
 use std::{sync::Arc, time::Duration};
 
 use tenure_dialects::etcd::{Answer, Bytes, DialectError, LeaseId, Operation, Range, Status};
@@ -119,6 +121,7 @@ impl From<CallError> for BatchError {
     }
 }
 
+/// Waits until the watch reports an event, or ends.
 async fn first_event(mut events: WatchStream) {
     while let Ok(Some(response)) = events.responses.message().await {
         if response.canceled || !response.events.is_empty() {

@@ -1,3 +1,5 @@
+//! The gRPC connection to one member of a cluster, and its login.
+
 use std::{
     error::Error as _,
     sync::{
@@ -57,6 +59,7 @@ pub(crate) struct Connection {
 /// The responses of a watch, which ends when this is dropped.
 pub(crate) struct WatchStream {
     pub(crate) responses: Streaming<proto::WatchResponse>,
+    /// Dropping this sender ends the watch's stream of requests.
     _open: oneshot::Sender<()>,
 }
 
@@ -81,7 +84,8 @@ impl Connection {
         let connection = Self::new(member, channel, address.credentials.clone());
         match connection.log_in(deadline).await {
             Ok(()) => Ok(connection),
-            // As etcdctl does with a login from the environment.
+            // A login from the environment is ignored if the cluster has no authentication, as in
+            // etcdctl.
             Err(CallError::Server(error))
                 if address.login_is_optional && error.is_auth_disabled() =>
             {
@@ -108,7 +112,8 @@ impl Connection {
         &self.member
     }
 
-    /// Waits until the member answers anything. The kernel accepts connections for one that hangs.
+    /// Waits until the member answers anything. A connection alone proves nothing, because the
+    /// kernel accepts connections even for a member that hangs.
     pub(crate) async fn wait_for_answer(&self, deadline: Instant) -> Result<(), StoreError> {
         match self.unary::<_, proto::Nothing>(proto::STATUS, proto::Nothing {}, deadline).await {
             Ok(_) | Err(CallError::Server(_)) => Ok(()),
@@ -150,7 +155,8 @@ impl Connection {
         self.log_in(deadline).await.map_err(|error| self.login_error(error))
     }
 
-    /// Whatever happened to the login, the request that needed it has not been sent.
+    /// Converts the error of a login. Whatever happened to the login, the request that needed it
+    /// has not been sent.
     fn login_error(&self, error: CallError) -> StoreError {
         let error = self.store_error(error);
         if error.failure() == Failure::Unknown {

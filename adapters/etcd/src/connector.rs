@@ -1,3 +1,5 @@
+//! Chooses the member to connect to, and keeps the client from reaching a different cluster.
+
 use std::{
     fmt,
     sync::{
@@ -27,7 +29,7 @@ pub(crate) struct ClusterConnector {
     pinned: OnceLock<Pinned>,
 }
 
-/// What the self-check found.
+/// The cluster that the self-check found, to which all later connections must lead.
 struct Pinned {
     cluster: u64,
     /// For each member of the URL, whether it was seen to belong to `cluster`.
@@ -78,7 +80,8 @@ impl Connector for ClusterConnector {
     type Connection = Connection;
 
     async fn connect(&self) -> Result<Connection, StoreError> {
-        // Before the caller's timeout, so that a silent member does not hide another one's error.
+        // End just before the caller's timeout, so that a silent member does not hide another one's
+        // error.
         let deadline = Instant::now() + connecting::just_within(self.address.connect_timeout);
 
         let members = self.address.members();

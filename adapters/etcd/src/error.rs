@@ -20,7 +20,7 @@ pub(crate) enum CallError {
 #[derive(Clone, Debug)]
 pub(crate) struct ServerError {
     pub(crate) code: u32,
-    /// As received, for the dialect to classify.
+    /// The message as it was received, for the dialect to classify.
     pub(crate) message: String,
     /// The message without secrets.
     quoted: String,

@@ -1,3 +1,5 @@
+//! Fences in etcd, and the reads and writes that they protect.
+
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::etcd::{
     Step, admin,

@@ -1,3 +1,5 @@
+//! The value that an elected leader publishes: `proclaim` writes it, and `look` reads it.
+
 use tenure_core::Leader;
 use tenure_dialects::etcd::leader;
 use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};

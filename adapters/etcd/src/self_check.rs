@@ -1,3 +1,6 @@
+//! The self-check: asks the cluster's members for their settings, and derives the store's
+//! guarantees and findings.
+
 use std::sync::Arc;
 
 use futures_util::future::{join, join_all};
@@ -31,6 +34,7 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
         }
     };
 
+    // Read the settings of each member that the URL names, over a new connection.
     let members_deadline =
         Instant::now() + connecting::time_for_others(started, timeouts::DEFAULT / 4);
     let named = join_all(client.address().members().iter().map(|member| async move {
@@ -45,6 +49,7 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
         join(settings::read(&connection, deadline.max(members_deadline)), named).await;
     let guarantees = judge(in_use, &named)?;
 
+    // Pin the cluster's ID, so that later connections cannot reach another cluster.
     let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
     let Some(id) = cluster else {
         return Ok((guarantees, format!("the cluster at {}", client.address())));
@@ -69,7 +74,7 @@ async fn working_connection(
             // The connection to a learner or an isolated member is marked as broken, so that the
             // next one is tried. Any other error is final.
             Err(error) if members == 0 || !connection.is_broken() => return Err(error),
-            // The next member would have no time to answer, and would get the blame.
+            // The next member would have no time to answer, and the error would wrongly name it.
             Err(error) if Instant::now() >= deadline => return Err(error),
             Err(_) => {}
         }

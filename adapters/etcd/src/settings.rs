@@ -20,6 +20,7 @@ pub(crate) async fn read(connection: &Connection, deadline: Instant) -> Settings
     }
 
     if let Some(proto::AlarmResponse { alarms }) = reader.ask(Query::Alarms, proto::ALARM).await {
+        // The numbers are the values of etcd's `AlarmType`.
         reader.settings.note_alarms(alarms.iter().map(|member| match member.alarm {
             1 => &b"NOSPACE"[..],
             2 => b"CORRUPT",
@@ -42,7 +43,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// Sends an empty request, which for `Alarm` means "list all".
+    /// Sends an empty request, which for `Alarm` means "list all". Returns `None` if the query is
+    /// not needed, or fails.
     async fn ask<A>(&mut self, query: Query, path: &'static str) -> Option<A>
     where
         A: Message + Default + 'static,

@@ -1,3 +1,5 @@
+//! The etcd store: connecting, and its implementation of [`Store`].
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::Waiting;
@@ -19,6 +21,7 @@ use crate::{
 #[derive(Clone)]
 pub struct EtcdStore(pub(crate) Arc<Shared>, Mode);
 
+/// The state that all clones of a store share, whether they take exclusive or shared locks.
 pub(crate) struct Shared {
     pub(crate) client: Client,
     guarantees: Guarantees,
@@ -61,7 +64,8 @@ impl Shared {
         match self.run(step, |answer| conversation.next(answer)).await? {
             Observation::Free => Ok(Inspection::Free),
             Observation::Held { token, nonce, remaining, .. } => {
-                // A reader looks like another client's holder.
+                // A key without a nonce is either another client's or a reader's, so check for
+                // readers.
                 if nonce.is_none() {
                     let status = self.holders(lock.clone()).await?;
                     if status.shared {
@@ -75,7 +79,7 @@ impl Shared {
         }
     }
 
-    /// Runs a multi-step operation that no state machine times.
+    /// Runs a multi-step operation outside of a lock attempt, with the default timeout.
     pub(crate) async fn run<'a, R>(
         &self,
         mut step: Step<'a, R>,

@@ -14,6 +14,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) enum Received {
     Granted(proto::LeaseGrantResponse),
+    /// The remaining TTL of a lease.
     Left(proto::LeaseTimeToLiveResponse),
     KeptAlive(proto::LeaseKeepAliveResponse),
     Revoked,

@@ -1,3 +1,5 @@
+//! The memory store's locks, queues, sessions and fences, and how each request changes them.
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::Bound,
@@ -57,6 +59,7 @@ pub(crate) struct Outcome {
     pub(crate) to_wake: Option<Vec<Notices>>,
 }
 
+/// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
     /// The store's configuration does not support the request.
@@ -86,7 +89,7 @@ struct Lease {
     info: Option<HolderInfo>,
 }
 
-/// The part that a lease and a queue entry have in common.
+/// The part that a lease and a queue entry have in common: whose it is, and when it expires.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     nonce: Nonce,

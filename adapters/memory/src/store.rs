@@ -142,6 +142,7 @@ impl MemoryStore {
         }
     }
 
+    /// Runs `check` on the fence of `resource`, unless a fault is injected.
     fn with_fence<'a>(
         &'a self,
         resource: &'a [u8],

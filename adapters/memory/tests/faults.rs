@@ -27,10 +27,14 @@ fn unexecuted_request_leaves_no_state() {
 fn retry_with_same_nonce_recovers_lost_response() {
     let store = MemoryStore::new();
     let [first, second] = [1, 2].map(|number| Client::new(&store, number));
+
+    // The acquire takes effect although its response is lost, and the retry returns that grant.
     store.fail_next(Fault::LoseAnswer);
     assert_eq!(first.acquire().unwrap_err().failure(), Failure::Unknown);
     assert_busy(second.acquire());
     assert_eq!(token(first.acquire()), 1);
+
+    // A release also takes effect although its response is lost.
     store.fail_next(Fault::LoseAnswer);
     assert_eq!(first.release().unwrap_err().failure(), Failure::Unknown);
     assert!(store.is_empty());
@@ -46,19 +50,24 @@ fn partial_grant_excludes_others_until_released_or_retried() {
         (Kind::Claim, Client::claim),
     ];
     for (kind, request) in cases {
-        for undone in [true, false] {
+        for releases in [true, false] {
             let store = MemoryStore::builder().waiting(Waiting::Queue).build();
             let [first, second] = [1, 2].map(|number| Client::new(&store, number));
             if kind == Kind::Claim {
+                // A claim needs a waiter that has reached the front of the queue.
                 token(second.enqueue());
                 first.enqueue().unwrap();
                 second.release().unwrap();
             }
+
+            // The lock is held without a token, and keeps out the other client.
             store.fail_next(Fault::StopHalfway);
             assert_eq!(request(&first).unwrap_err().failure(), Failure::Unknown);
             assert_eq!(store.holder(&nightly()), Some((first.nonce, None)));
             assert_busy(second.acquire());
-            if undone {
+
+            // The client either releases the partial grant, or completes it with a retry.
+            if releases {
                 assert_reply(first.release(), Reply::Released);
                 assert!(store.is_empty());
             } else {
@@ -74,9 +83,13 @@ fn delayed_request_executes_after_caller_gives_up() {
     let client = Client::new(&store, 1);
     let gate = Gate::new();
     store.fail_next(Fault::HoldRequest(gate.clone()));
+
+    // The client gives up and releases while its acquire is held at the gate.
     drop(client.begin(client.acquire_request()));
     assert_reply(client.release(), Reply::Gone);
     assert!(store.is_empty());
+
+    // The acquire then arrives, and takes the lock.
     gate.open();
     assert_eq!(store.holder(&nightly()).map(|(nonce, _)| nonce), Some(client.nonce));
     assert_reply(client.release(), Reply::Released);
@@ -136,6 +149,7 @@ fn faults_match_request_kind_and_apply_in_order() {
     assert_eq!(client.renew().unwrap_err().failure(), Failure::Unknown);
     assert_reply(client.renew(), Reply::Renewed { term: TTL });
 
+    // `fail_all` applies to every request, but a fault for one kind comes first.
     store.fail_all(Some(Fault::NotSent));
     store.fail_next_of(Kind::Release, Fault::LoseRequest);
     assert_eq!(client.renew().unwrap_err().failure(), Failure::NotSent);

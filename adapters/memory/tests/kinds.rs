@@ -33,13 +33,18 @@ fn polling_store_excludes_and_reports_remaining_time() {
     clock.advance(TTL / 4);
     let busy = Reply::Busy { retry_after: Some(TTL / 4 * 3), holder: Some(Token::MIN) };
     assert_reply(second.acquire(), busy);
+
+    // A repeated acquire returns the same grant, and does not extend it.
     assert_reply(first.acquire(), granted);
     assert_reply(second.acquire(), busy);
+
+    // Only the holder can release, and only once.
     assert_reply(second.release(), Reply::Gone);
     assert_reply(first.release(), Reply::Released);
     assert_reply(first.release(), Reply::Gone);
     assert_eq!(token(second.acquire()), 2);
-    assert_eq!((store.requests(Kind::Acquire), store.requests(Kind::Release)), (5, 3));
+    assert_eq!(store.requests(Kind::Acquire), 5);
+    assert_eq!(store.requests(Kind::Release), 3);
 }
 
 #[test]
@@ -47,11 +52,15 @@ fn lease_expires_unless_renewed() {
     let (store, clock) = on_test_clock();
     let [first, second] = [1, 2].map(|number| Client::new(&store, number));
     token(first.acquire());
+
+    // A renewal at the last moment gives the lease a whole new TTL.
     clock.advance(TTL - MICROSECOND);
     assert_reply(first.renew(), Reply::Renewed { term: TTL });
     clock.advance(TTL - MICROSECOND);
     assert_busy(second.acquire());
     assert!(!store.is_empty());
+
+    // Without another renewal, it expires at exactly that TTL.
     clock.advance(MICROSECOND);
     assert!(store.is_empty());
     assert_reply(first.renew(), Reply::Gone);
@@ -78,8 +87,12 @@ fn only_a_release_sends_a_hint() {
     assert_busy(second.acquire());
     assert_reply(first.renew(), Reply::Renewed { term: TTL });
     assert_eq!(second.take_notices(), []);
+
+    // The release wakes the watcher. The API calls a wake-up a hint.
     first.release().unwrap();
     assert_eq!(second.take_notices(), [Input::Hint]);
+
+    // After an unwatch, a release wakes nobody.
     token(second.acquire());
     second.unwatch().unwrap();
     second.release().unwrap();
@@ -92,6 +105,8 @@ fn a_queue_is_served_in_order() {
     let (store, clock) = queue_store();
     assert_eq!(store.guarantees().fairness, Fairness::Fifo);
     let [first, second, third] = [1, 2, 3].map(|number| Client::new(&store, number));
+
+    // The first client holds the lock, and the others wait. Enqueuing again changes nothing.
     token(first.enqueue());
     let place = Reply::Enqueued { nonce: second.nonce, term: TTL, retry_after: None };
     assert_reply(second.enqueue(), place);
@@ -99,6 +114,8 @@ fn a_queue_is_served_in_order() {
     third.enqueue().unwrap();
     second.watch().unwrap();
     assert_reply(second.claim(), Reply::NotYet { retry_after: None });
+
+    // The release wakes the second client, and neither a later waiter nor a newcomer overtakes it.
     first.release().unwrap();
     assert_eq!(second.take_notices(), [Input::Hint]);
     assert_reply(third.claim(), Reply::NotYet { retry_after: None });
@@ -126,6 +143,8 @@ fn unrenewed_queue_entry_expires() {
     token(first.enqueue());
     second.enqueue().unwrap();
     third.enqueue().unwrap();
+
+    // All but the second client renew in time.
     clock.advance(TTL - MICROSECOND);
     first.renew().unwrap();
     third.renew().unwrap();

@@ -82,7 +82,7 @@ impl Address {
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A cluster or a Sentinel may have supplied the host.
+        // The host is escaped, because a cluster or a Sentinel may have supplied it.
         match &self.endpoint {
             Endpoint::Tcp { host, port } if host.contains(':') => {
                 write!(f, "[{}]:{port}", host.escape_debug())

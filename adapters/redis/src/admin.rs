@@ -1,3 +1,5 @@
+//! The admin requests: the status of a lock, listings, holder records and breaking a lock.
+
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -53,6 +55,7 @@ async fn page(client: &Client, prefix: &[u8], cursor: Option<&[u8]>) -> Result<P
         }
     };
 
+    // Skip the primaries before the cursor's, and scan one page of that one.
     let is_done =
         |server: &&Arc<Server>| address.is_some_and(|it| server.address().to_string() != it);
     let mut rest = primaries.iter().skip_while(is_done);
@@ -69,6 +72,8 @@ async fn page(client: &Client, prefix: &[u8], cursor: Option<&[u8]>) -> Result<P
             locks.push(status);
         }
     }
+
+    // Position 0 means that this server's scan is complete.
     let next = if position == 0 { rest.next() } else { Some(server) };
     Ok(Page::new(locks, next.map(|next| format!("{position} {}", next.address()).into_bytes())))
 }

@@ -36,7 +36,8 @@ use crate::{
 /// The batches of one connection.
 pub(crate) struct Batches {
     shared: Arc<Shared>,
-    /// The connection's runtime. That of a caller may stop while others have requests in its batch.
+    /// The connection's runtime, on which the task runs. A caller's runtime may stop while other
+    /// callers have requests in a batch.
     runtime: Handle,
     task: OnceLock<(mpsc::UnboundedSender<Entry>, JoinSet<()>)>,
 }
@@ -52,7 +53,7 @@ struct Entry {
     lock: LockName,
     request: RequestKind,
     seniority: Option<Seniority>,
-    /// Gets `None` if the request must be sent alone.
+    /// Receives the result, or `None` if the request must be sent alone.
     reply: oneshot::Sender<Option<Result<Reply, StoreError>>>,
     /// Counts the request even after its caller gives up, so that a release cannot overtake it.
     counted: InProgress,
@@ -135,7 +136,7 @@ impl Shared {
 
         let garbled = || self.session.close_as_garbled();
         let outcome = batch::read(answer(&value, &mut line), entries.len());
-        // The cause of an abort may recur, and would fail every retry too.
+        // Stop batching after an abort too, because its cause may recur and would fail every retry.
         self.disable_if(matches!(outcome, Outcome::Unsupported | Outcome::Unknown));
         match outcome {
             Outcome::Ran(text) => {

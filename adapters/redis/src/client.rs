@@ -37,6 +37,7 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
+    /// Executes a request. That of a long waiter may also reserve the next grant.
     pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let Some(seniority) = reservations::long_waiter(&call) else {
             return Ok(self.send(call).await?.into());
@@ -48,6 +49,7 @@ impl Client {
         Ok(execute.await?.into())
     }
 
+    /// Sends a request as a script call of its own, not in a batch.
     async fn send_alone(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let namespace = self.keys.namespace().unwrap_or_default();
         let lock = call.lock.as_bytes();
@@ -106,7 +108,7 @@ impl Client {
         conversation::run(&*self.nodes, &self.keys, start, time_left)
     }
 
-    /// Runs a request that no state machine times.
+    /// Runs a request outside of a lock attempt, with the default timeout.
     pub(crate) async fn run_once<A: Ask>(
         &self,
         started: Started<'_, A>,

@@ -37,6 +37,7 @@ pub(crate) struct Connection {
     fallbacks: Fallbacks,
     batches: Batches,
     opened: Instant,
+    /// Whether [`take_new`](Self::take_new) has not been called yet.
     new: AtomicBool,
 }
 
@@ -107,6 +108,7 @@ impl Connection {
     ///
     /// The server may have executed the script. The connection is no longer healthy.
     pub(crate) async fn run(&self, request: Request<'_>) -> Result<Value, StoreError> {
+        // Send the script in its usual form, and fall back if that turns out to be unavailable.
         let mut reply = None;
         if !self.fallbacks.are_needed() {
             reply = Some(request.send(&self.session).await?);
@@ -132,7 +134,8 @@ impl Connection {
         can_batch.then_some(&self.batches)
     }
 
-    /// Returns `true` only for the first call.
+    /// Returns whether the connection is new, and marks it as seen. Only the first call returns
+    /// `true`.
     pub(crate) fn take_new(&self) -> bool {
         self.new.swap(false, Ordering::Relaxed)
     }

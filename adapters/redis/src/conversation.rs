@@ -1,4 +1,4 @@
-//! Runs a dialect's multi-step request over the client library.
+//! Runs a dialect's multi-step request, called a *conversation*, over the client library.
 
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
@@ -72,7 +72,7 @@ pub(crate) async fn run<'a, A: Ask>(
     }
 }
 
-/// Like [`run`], for a request that no state machine times.
+/// Like [`run`], but enforces the timeout `limit` itself.
 pub(crate) async fn run_within<A: Ask>(
     route: &impl Route,
     keys: &KeyOptions,

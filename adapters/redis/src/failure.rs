@@ -18,7 +18,8 @@ pub(crate) fn server_error(address: &Address, line: &str) -> StoreError {
 /// Like [`server_error`], with a remedy that fits the situation better than the usual one.
 pub(crate) fn server_error_with(address: &Address, line: &str, advice: Option<&str>) -> StoreError {
     let reply = ErrorReply::read(line.as_bytes());
-    // What follows is the start of the command, which may include a part of the password.
+    // Drop the rest of the line: it echoes the command's arguments, which may include a part of the
+    // password.
     let quoted = line.split(", with args beginning with").next().unwrap_or(line);
     let quoted = server_text(quoted, address.passwords());
     let text = match advice.or_else(|| reply.advice()) {
@@ -68,7 +69,7 @@ pub(crate) fn dialect_error(
 /// Names the lock's key if `reply` says that a key of the script `command` has another type.
 pub(crate) fn wrong_type(address: &Address, command: &Cmd, reply: &Value) -> Option<StoreError> {
     let line = error_in(reply).filter(|line| line.starts_with("WRONGTYPE"))?;
-    // It follows the command's name, the script and the number of keys.
+    // The first key follows the command's name, the script and the number of keys.
     let Some(Arg::Simple(key)) = command.args_iter().nth(3) else { return None };
     let key = key.escape_ascii().to_string();
     let advice = format!(
@@ -86,6 +87,7 @@ pub(crate) fn refused_keys(command: &Cmd, reply: &Value) -> Option<Box<str>> {
     if kind(code, &line) != ErrorKind::Permission || !line.contains("key") {
         return None;
     }
+    // After the command's name and the script come the number of keys, and then the keys.
     let mut words = command.args_iter().skip(2).map(|word| match word {
         Arg::Simple(word) => word,
         Arg::Cursor | _ => b"",

@@ -20,6 +20,7 @@ use crate::{failure::error_in, key_options::packed, session::Session};
 pub(crate) struct Fallbacks {
     no_evalsha: AtomicBool,
     no_eval: AtomicBool,
+    /// Whether a command inside a script is unavailable, so that scripts need [`SUBSTITUTES`].
     substitutes: AtomicBool,
 }
 
@@ -131,6 +132,8 @@ impl Fallbacks {
             return Ok(reply);
         }
 
+        // The server does not have the script. Send its source, or else load it and try the hash
+        // again.
         if !no_eval {
             return Request { command: &command("EVAL", &source), ..request }.send(session).await;
         }

@@ -1,3 +1,5 @@
+//! Fences in Redis, and the reads and writes that they protect.
+
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::redis::fence::{self, FenceCheck};
 use tenure_store::{AdminFuture, Admitting, FenceError, Fences, LockName, period_fence};
@@ -91,6 +93,7 @@ impl Fences for RedisStore {
     }
 }
 
+/// Returns the key of the note that readers keep beside the fence of `resource`.
 fn note_key(resource: &[u8]) -> Vec<u8> {
     [fence::note_prefix(resource).as_bytes(), resource].concat()
 }

@@ -1,6 +1,7 @@
 //! Finds the boundaries of RESP values in a byte stream, without keeping their contents.
 
-/// Enough for the header of an array and its first word, or for any line that holds a length.
+/// How many bytes are kept of the start of a value or a line. They are enough for the header of an
+/// array and its first word, or for any line that holds a length.
 const KEPT: usize = 48;
 
 /// Splits one direction of a connection into top-level values.
@@ -70,6 +71,7 @@ impl Framer {
         Ok(length)
     }
 
+    /// Parses the completed line, and records what it announces: a payload, or nested values.
     fn end_line(&mut self) -> Result<(), Garbled> {
         const LINE_END: usize = 2;
 

@@ -63,6 +63,8 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
         let task = spawn(async move {
             loop {
                 sleep(admin::REFRESH).await;
+                // `false` means that the grant has ended. After an error, the next refresh tries
+                // again.
                 if matches!(refreshed.write(nonce).await, Ok(false)) {
                     break;
                 }
@@ -73,8 +75,8 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
             }
         });
 
-        // Register it before the request, so that a release deletes the record even if this future
-        // is dropped.
+        // Register the task before the request, so that a release deletes the record even if this
+        // future is dropped.
         locked(&self.tasks).insert(nonce, Refreshing(task.abort_handle()));
         record.write(nonce).await.map(drop)
     }

@@ -1,7 +1,10 @@
 //! The task that reads and writes a connection.
 //!
-//! On plain TCP, a request that comes alone is written by its sender. Waking the task, perhaps on
-//! another thread, takes about as long as a nearby server needs to reply.
+//! On plain TCP, the *sender* of a request, which is the task that awaits it, may write it to the
+//! socket itself. This avoids waking the I/O task, perhaps on another thread, which takes about as
+//! long as a nearby server needs to reply. Only one request at a time is written in this way.
+//!
+//! In this file, the *driver* is the future in which the `redis` crate does a connection's I/O.
 
 use std::{
     future::poll_fn,
@@ -30,15 +33,14 @@ use tokio::{
 
 use crate::reply_check::CheckedStream;
 
-/// Polls the driver, the future in which the client library does its I/O. Dropping it closes the
-/// connection.
+/// The handle of the task that polls the driver. Dropping the handle closes the connection.
 pub(crate) struct IoTask {
-    /// Owned by the task, so that it ends with it.
+    /// The task owns the driver, so that the driver is dropped when the task ends.
     driver: Weak<Mutex<Fuse<BoxFuture<'static, ()>>>>,
     wakers: Arc<Wakers>,
     task: AbortHandle,
-    /// One request at a time is written by its sender. The task writes those that arrive before its
-    /// reply together.
+    /// The permit to write a request directly, which a sender holds until its reply arrives.
+    /// Requests that are made meanwhile are left to the task, which writes them together.
     direct_write: Semaphore,
 }
 
@@ -54,7 +56,8 @@ impl IoTask {
         let stream = CheckedStream::new(stream, is_garbled);
         let (commands, driver) =
             MultiplexedConnection::new_with_config(settings, stream, config).await?;
-        Ok((commands, Self::spawn(driver.boxed(), Arc::default(), 0)))
+        let direct_writes = 0;
+        Ok((commands, Self::spawn(driver.boxed(), Arc::default(), direct_writes)))
     }
 
     /// Like [`start`](Self::start), but senders may write their own requests.
@@ -70,9 +73,11 @@ impl IoTask {
         let stream = CheckedStream::new(stream, is_garbled);
         let (commands, driver) =
             MultiplexedConnection::new_with_config(settings, stream, config).await?;
-        Ok((commands, Self::spawn(driver.boxed(), wakers, 1)))
+        let direct_writes = 1;
+        Ok((commands, Self::spawn(driver.boxed(), wakers, direct_writes)))
     }
 
+    /// Spawns the task. `direct_writes` is how many senders at a time may write their own request.
     fn spawn(driver: BoxFuture<'static, ()>, wakers: Arc<Wakers>, direct_writes: usize) -> Self {
         let driver = Arc::new(Mutex::new(driver.fuse()));
         let weak = Arc::downgrade(&driver);
@@ -88,7 +93,8 @@ impl IoTask {
         Self { driver: weak, wakers, task, direct_write }
     }
 
-    /// Awaits a request of this connection.
+    /// Awaits a request of this connection. If the permit for a direct write is free, the first
+    /// poll also writes the request.
     pub(crate) async fn run<F: Future>(&self, mut request: Pin<&mut F>) -> F::Output {
         let permit = self.direct_write.try_acquire().ok();
         let mut unsent = permit.as_ref();
@@ -114,7 +120,8 @@ impl IoTask {
         let Some(driver) = self.driver.upgrade() else { return request.poll(cx) };
         let Ok(mut driver) = driver.try_lock() else { return request.poll(cx) };
 
-        // Suppress the wake-up of the task, since this sender polls the driver itself.
+        // Suppress the wake-up of the task, since this sender polls the driver itself. Unmuting is
+        // a swap, not a store, because it must acquire what `Wakers::wake` has released.
         self.wakers.muted.swap(true, Ordering::Relaxed);
         let polled = request.poll(cx);
         self.wakers.muted.swap(false, Ordering::Acquire);
@@ -138,17 +145,17 @@ impl Drop for IoTask {
     }
 }
 
-/// The driver's waker, whichever task polled it. Replies must not depend on a sender, which may
-/// never be polled again.
+/// The driver's waker. It wakes the I/O task even if a sender polled the driver last, because that
+/// sender may never be polled again.
 #[derive(Default)]
 struct Wakers {
     task: AtomicWaker,
-    /// Woken as soon as the socket is readable: waking a thread takes longer than reading its
-    /// reply.
+    /// The last direct sender. It is woken as soon as the socket is readable, because waking its
+    /// thread takes longer than reading its reply.
     sender: AtomicWaker,
-    /// A sender is about to poll the driver anyway.
+    /// Whether wake-ups are suppressed, because a sender is about to poll the driver anyway.
     muted: AtomicBool,
-    /// A sender is polling the driver.
+    /// Whether a sender is polling the driver.
     sending: AtomicBool,
 }
 

@@ -1,4 +1,7 @@
 //! Sends each script to the node that has its keys. A standalone server is a cluster of one.
+//!
+//! The *seed* is the node that the URL names. The *entry* is the node that gets requests for slots
+//! whose owner is unknown.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -70,7 +73,7 @@ impl Nodes {
         connection: &Connection,
     ) -> Result<Vec<Arc<Server>>, StoreError> {
         self.in_cluster.store(true, Ordering::Relaxed);
-        // The first request need not ask again.
+        // Mark the connection as seen, so that the first request does not ask for the slots again.
         let _ = connection.take_new();
         self.discover(connection, None).await
     }
@@ -100,7 +103,8 @@ impl Nodes {
         let entry = self.entry();
         let connection = self.connection(&entry, time_left).await?;
 
-        // The request must not time out because of the second connection.
+        // Allow only half the time, so that the request does not time out because of the
+        // subscriber's connection.
         let limit = time_left.unwrap_or(timeouts::DEFAULT) / 2;
         entry.connector().subscriber(&connection).subscribe(limit).await;
         Ok(())

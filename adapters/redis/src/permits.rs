@@ -43,6 +43,7 @@ impl Permits for Client {
 }
 
 impl Client {
+    /// Sends the permit's script, and further commands if the conversation asks for them.
     async fn run_permit(
         &self,
         call: Call<'_>,

@@ -23,8 +23,8 @@ pub(crate) fn key(lock: &[u8]) -> Vec<u8> {
     [queue::key_prefix(lock).as_bytes(), lock].concat()
 }
 
-/// Hands `lock` to its first waiter if it is free, which any claim does. If that fails, the waiter
-/// notices when it polls.
+/// Hands `lock` to its first waiter if it is free. Any claim has that effect, so this sends one for
+/// a dummy nonce. If that fails, the waiter notices when it polls.
 pub(crate) async fn hand_off(client: &Client, lock: &[u8]) {
     let key = key(lock);
     let nobody = queue::Client::from_bytes([0; 8]);
@@ -54,6 +54,7 @@ pub(crate) async fn execute(
         return Ok(Answer::shared(Reply::Granted { nonce, token, promise }, since));
     }
 
+    // Register an enqueuing waiter for hand-off messages, and unregister a releasing one.
     let lock = call.lock.as_bytes();
     let key = key(lock);
     let nonce = request.nonce();
@@ -75,8 +76,8 @@ pub(crate) async fn execute(
         && reply.as_ref().is_err_and(|error| error.failure() == REFUSED_FOR_NOW)
     {
         // While a slot migrates, a node refuses a script if it lacks one of its keys, such as an
-        // empty queue. A holder does not need the queue. A waiter is gone only if the queue says
-        // so.
+        // empty queue. A holder does not need the queue, so retry without it. Ignore a `Gone` from
+        // that retry, because the sender may be a waiter that is still in the queue.
         let start = || dialect::start(client.layout, lock, request);
         let without_queue = Box::pin(client.run(start, time_left)).await;
         if !matches!(without_queue, Ok(Reply::Gone)) {
@@ -86,8 +87,8 @@ pub(crate) async fn execute(
 
     let waits = match (&reply, request) {
         (Ok(Reply::Granted { .. } | Reply::Gone), _) => false,
-        // A hand-off to an earlier copy may still be on its way, and must count from that copy's
-        // time.
+        // A hand-off to an earlier copy of this enqueue may still be on its way, and must count
+        // from that copy's time.
         (Err(error), RequestKind::Enqueue { .. }) => {
             was_waiting || error.failure() == Failure::Unknown
         }

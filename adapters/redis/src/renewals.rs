@@ -23,7 +23,8 @@ pub(crate) struct Renewals {
     pub(crate) keys: KeyOptions,
 }
 
-/// `None` if the renewal was not executed. It is then sent alone, which also gives the reason.
+/// The result of one renewal in a batch, or `None` if it was not executed. It is then sent alone,
+/// which also gives the reason.
 type Outcome = Option<Result<Reply, StoreError>>;
 
 impl Renewals {
@@ -45,7 +46,7 @@ impl Renewals {
         outcomes.into_iter().filter_map(|outcome| outcome.or_else(|| singles.next())).collect()
     }
 
-    /// Returns `None` if the renewals do not make a batch.
+    /// Sends the renewals as one script. Returns `None` if they cannot be sent as a batch.
     async fn send_batch(
         &self,
         renewals: &[Renewal<'_>],

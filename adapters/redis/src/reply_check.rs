@@ -2,9 +2,8 @@
 //!
 //! Replies are matched to commands only by their order, so one stray value gives every later
 //! request the reply to an earlier one, which may be a grant. The check therefore sits below the
-//! client
-//! library. A request cannot make it in time: it may have been cancelled, or be polled after the
-//! next.
+//! client library. A request could not check its own reply in time: it may have been cancelled, or
+//! be polled after the next request.
 
 use std::{
     collections::VecDeque,

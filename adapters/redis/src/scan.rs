@@ -76,10 +76,10 @@ async fn read(
     for (name, head) in names.into_iter().zip(connection.session.send_all(&heads, None).await?) {
         let may_be_held = match error_in(&head) {
             None => matches!(&head, Value::BulkString(head) if is_lock(head)),
-            // Another type, or a key that this user may not read.
+            // The key has another type, or this user may not read it.
             Some(line) if line.starts_with("WRONGTYPE") => false,
             Some(line) if line.starts_with("NOPERM") && line.contains("access") => false,
-            // It is moving to another node, which has the answer.
+            // The key is moving to another node, and only that node knows whether it is a lock.
             Some(line) if line.starts_with("ASK") || line.starts_with("MOVED") => true,
             Some(line) => return Err(server_error(address, &line)),
         };

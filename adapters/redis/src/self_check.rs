@@ -58,7 +58,8 @@ pub(crate) async fn check_cluster(
     Ok(())
 }
 
-/// Lowers `all` to the guarantees of the server at `address`.
+/// Lowers `all` to the guarantees of the server at `address`, which `checked` holds. An unreachable
+/// server weakens them and adds a finding. Any other error is returned.
 pub(crate) fn lower(
     all: &mut Guarantees,
     address: &Address,

@@ -49,8 +49,8 @@ impl Sentinels {
         Self { name: name.to_owned(), sentinels: addresses.into_iter().map(sentinel).collect() }
     }
 
-    /// Asks all Sentinels, and takes the newest answer: one that is cut off from the others still
-    /// names the old primary, which may still accept writes.
+    /// Asks all Sentinels, and takes the newest answer. A Sentinel that is cut off from the others
+    /// still names the old primary, which may still accept writes.
     pub(crate) async fn primary(&self) -> Result<Primary, StoreError> {
         let answers =
             self.sentinels.iter().enumerate().map(|(at, sentinel)| self.ask(at, sentinel));
@@ -103,7 +103,8 @@ impl Sentinels {
     ) -> Result<Primary, StoreError> {
         let address = &sentinel.connector().address;
         let name = &self.name;
-        // In this order, a failover between the two cannot give the old address the new epoch.
+        // Ask for the epoch before the address, so that a failover between the two queries cannot
+        // give the old address the new epoch.
         let mut queries = Pipeline::new();
         queries.cmd("SENTINEL").arg("MASTER").arg(name);
         queries.cmd("SENTINEL").arg("GET-MASTER-ADDR-BY-NAME").arg(name);
@@ -141,7 +142,7 @@ impl Sentinels {
 }
 
 impl Primary {
-    /// Returns whether this answer supersedes `current`. That of a lagging Sentinel does not,
+    /// Returns whether this answer supersedes `current`. The answer of a lagging Sentinel does not,
     /// unless the epochs are hidden.
     fn replaces(&self, current: &Self) -> bool {
         let is_other_server = self.host != current.host || self.port != current.port;

@@ -100,7 +100,8 @@ impl ServerConnector {
             )));
         }
 
-        // A replaced primary may accept writes for many seconds, or never reply again.
+        // Close the connection when the Sentinels replace the primary, which may otherwise accept
+        // writes for many seconds, or never reply again.
         let sentinels = Arc::clone(sentinels);
         let wakeups = Arc::clone(&self.wakeups);
         let session = Arc::clone(&connection.session);

@@ -27,7 +27,7 @@ use crate::{
     transport::{self, CA_OPTION, Stream},
 };
 
-/// Is called for each published message.
+/// A callback for each published message.
 pub(crate) type Listener = Arc<dyn Fn() + Send + Sync>;
 
 /// A connection that many requests share. Replies arrive in order, also for cancelled requests.
@@ -65,6 +65,7 @@ impl Session {
         }
     }
 
+    /// Connects with one login, over RESP3 if the server has `HELLO` and otherwise over RESP2.
     async fn open_as(
         address: &Address,
         login: &Login,
@@ -113,6 +114,7 @@ impl Session {
         }
     }
 
+    /// Runs the client library's handshake on `stream`, and starts the I/O task.
     async fn start(
         address: &Address,
         login: &Login,
@@ -122,7 +124,8 @@ impl Session {
     ) -> RedisResult<Self> {
         let broken = Arc::new(AtomicBool::new(false));
         let resp3 = settings.protocol() == ProtocolVersion::RESP3;
-        // The state machine times each request, and drops its future.
+        // Turn off the library's timeouts. The state machine times each request, and drops its
+        // future.
         let mut config =
             AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
         if resp3 {

@@ -31,6 +31,7 @@ impl SharedView {
         let queue = queue::key(lock);
         let start = || shared::start(client.layout, lock, &queue, request);
         let reply = client.run(start, time_left).await?;
+        // The last reader's release frees the lock, so offer it to the first writer in the queue.
         if reply == Reply::Released && self.base.profile().waiting == Waiting::Queue {
             Box::pin(queue::hand_off(client, lock)).await;
         }

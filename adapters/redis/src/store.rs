@@ -1,3 +1,5 @@
+//! The Redis store: connecting, and passing each request to the module that executes it.
+
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::Waiting;
@@ -100,6 +102,7 @@ impl RedisStore {
             )));
         }
 
+        // Derive the guarantees from the server, the rest of its cluster, and the URL's options.
         let mut guarantees = self_check::guarantees_of(&connection)?;
         let nodes = Arc::new(Nodes::new(Arc::clone(&server)));
         let mut place = server.address().scope();
@@ -148,8 +151,8 @@ impl RedisStore {
         match self.client().run_once(dialect::inspect(lock.as_bytes())).await? {
             Observation::Free => Ok(Inspection::Free),
             Observation::Held { token, remaining, .. } => {
-                // Readers look like a holder without a token, and remain one to a user who may not
-                // read the server's time.
+                // A lock that readers hold looks like a holder without a token. It is reported that
+                // way if this user may not read the server's time.
                 if token.is_none()
                     && let Ok((status, _)) = Box::pin(self.client().holders.read(lock)).await
                 {

@@ -44,7 +44,8 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 /// dropped.
 pub(crate) struct Subscriber {
     shared: Arc<Shared>,
-    /// The session's runtime. That of a caller may stop while others are waiting.
+    /// The session's runtime, on which the task runs. A caller's runtime may stop while other
+    /// callers are waiting.
     runtime: Handle,
     task: OnceLock<JoinSet<()>>,
 }
@@ -93,7 +94,8 @@ impl Subscriber {
         self.start();
     }
 
-    /// Subscribes in the background, unless that is done, and then wakes every waiter.
+    /// Subscribes in the background, unless the subscription is complete. Once it is, every waiter
+    /// is woken, in case it missed a wake-up.
     pub(crate) fn start(&self) {
         // The task cannot change the state while it is borrowed, so it does not miss the gap.
         let state = self.shared.state.borrow();

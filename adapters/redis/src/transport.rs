@@ -21,8 +21,8 @@ use crate::address::{Address, Endpoint};
 /// The URL option that names a CA, for error messages.
 pub(crate) const CA_OPTION: &str = "cacert=FILE";
 
-/// How long a TLS handshake may be silent before the port is tested for plain text, and the timeout
-/// of the reverse test.
+/// How long a TLS handshake may be silent before the port is tested for plain text. It is also the
+/// timeout for testing whether a port expects TLS.
 const PROBE_DELAY: Duration = Duration::from_secs(1);
 
 pub(crate) enum Stream {
@@ -53,6 +53,7 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
     let tls_error = |text| StoreError::not_sent(text).with_kind(ErrorKind::Tls);
     let handshake = pin!(async {
         let mut result = handshake(config.current(), host, stream).await;
+        // A discovered node may have a certificate for the URL's host, so try that name too.
         if let Some(name) = address.seed_host.as_ref().filter(|name| *name != host)
             && result.as_ref().is_err_and(|error| tls::is_for_another_name(error))
         {
@@ -67,7 +68,9 @@ pub(crate) async fn open(address: &Address) -> Result<Stream, StoreError> {
             })
         })
     });
-    // A plain port takes the handshake for an incomplete command, and waits for the rest.
+
+    // A plain port takes the handshake for an incomplete command, and waits for the rest. So a
+    // handshake that stays silent is raced with a test for plain text.
     let plain_port = pin!(async {
         sleep(PROBE_DELAY).await;
         if !answers_in_plain_text(host, port).await.unwrap_or(false) {

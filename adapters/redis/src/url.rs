@@ -85,6 +85,7 @@ impl Url {
             form == Form::Sentinel && url_options::flag(options, "sentinel_tls")?.unwrap_or(tls);
         let config = url_options::tls_config(options, tls || sentinel_tls, &mut findings)?;
 
+        // Build the addresses of the Sentinels, if any, and of the servers.
         let connect_timeout = connecting::take_timeout(options).unwrap_or(connecting::TIMEOUT);
         let mut sentinels = Vec::new();
         if form == Form::Sentinel {

@@ -59,10 +59,9 @@ pub(crate) fn keys(options: &mut UrlOptions) -> Result<KeyOptions, ConnectError>
     KeyOptions::new(one(options, &["prefix", "key_prefix"])?.unwrap_or_default(), clock)
 }
 
-/// Combines the login before the `@` with the options. Without a password there, it uses the one
-/// that `redis-cli` would, and then also returns the login without it: the variable may be meant
-/// for
-/// another server.
+/// Combines the login before the `@` with the options, and returns it with a second login to try.
+/// If the URL has no password, the first login has the one from `redis-cli`'s environment variable.
+/// The second then has none, because the variable may be meant for another server.
 pub(crate) fn logins(
     options: &mut UrlOptions,
     user: Option<&str>,
@@ -92,7 +91,8 @@ pub(crate) fn logins(
     })
 }
 
-/// Returns the Sentinels' logins. Without their own, they get the primary's if they require one.
+/// Returns the Sentinels' login, and a second one to try. Without a password of their own, the
+/// second is the primary's.
 pub(crate) fn sentinel_logins(
     options: &mut UrlOptions,
     primary: &Login,

@@ -13,8 +13,8 @@ use crate::key_options::KeyOptions;
 /// Passes the messages of the store's channels to its waiters.
 #[derive(Default)]
 pub(crate) struct Wakeups {
-    /// By lock name, or with a queue by nonce in hexadecimal. Readers and permits have keys of
-    /// their own.
+    /// The waiters by lock name, or with a queue by nonce in hexadecimal. Readers and permits have
+    /// keys of their own.
     pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
     channel: Vec<u8>,
     /// The channel of releases. Without a queue it is the same as `channel`.
@@ -29,9 +29,9 @@ pub(crate) struct Wakeups {
 }
 
 pub(crate) struct Waiter {
-    /// When it first enqueued.
+    /// When the waiter first enqueued.
     since: Instant,
-    /// The token under which the lock was handed to it.
+    /// The token of the grant, once the lock has been handed off to the waiter.
     handed: Option<Token>,
 }
 
@@ -64,6 +64,7 @@ impl Wakeups {
         [self.channel.as_slice()].into_iter().chain(second)
     }
 
+    /// Handles a published message, which is either a hand-off to one waiter or a release.
     pub(crate) fn receive(&self, channel: &[u8], payload: &[u8]) {
         if self.queued && channel == self.channel {
             let Some(Turn { nonce, token }) = Turn::read(payload) else { return };
@@ -98,6 +99,8 @@ fn readers_key(lock: &[u8]) -> Vec<u8> {
     [RESERVED.as_bytes(), lock].concat()
 }
 
+/// Returns the key under which the permits of `lock` wait. It has the reserved prefix twice, so it
+/// differs from the key of any readers.
 fn permits_key(lock: &[u8]) -> Vec<u8> {
     readers_key(&readers_key(lock))
 }

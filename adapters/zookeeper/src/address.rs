@@ -1,3 +1,5 @@
+//! Parses a `zookeeper://` or `zookeepers://` URL, and opens sessions with its settings.
+
 use std::{fmt, net::SocketAddr, time::Duration};
 
 use tenure_dialects::zookeeper::Layout;
@@ -110,13 +112,14 @@ impl Address {
         self.servers.split(',').map(|server| Self { servers: server.to_owned(), ..self.clone() })
     }
 
-    /// Returns this address with more ways to reach its servers.
+    /// Returns this address with `ips` added before its servers.
     pub(crate) fn with_ips(&self, ips: &[SocketAddr]) -> Self {
         let ips: String = ips.iter().map(|ip| format!("{ip},")).collect();
         Self { servers: ips + &self.servers, ..self.clone() }
     }
 
-    /// Returns this address with the client library's own limit, 2/5 of the session's timeout.
+    /// Returns this address with the client library's own limit on silence, which is 2/5 of the
+    /// session's timeout.
     pub(crate) fn for_slow_link(&self) -> Self {
         Self { silence: Duration::ZERO, ..self.clone() }
     }
@@ -136,7 +139,8 @@ impl Address {
         self.connect(Client::connector().with_session_timeout(timeout)).await
     }
 
-    /// Connects to the session of `client`, which has given up, with the current password.
+    /// Connects to the session of `client` with the current password, after `client` has stopped
+    /// reconnecting.
     pub(crate) async fn resume(&self, client: &Client) -> Result<Client, Error> {
         let connector = Client::connector().with_session_timeout(client.session_timeout());
         self.connect(connector.with_session(client.session().clone()).with_detached()).await

@@ -1,3 +1,5 @@
+//! The admin requests: the status of a lock, listings, holder records and breaking a lock.
+
 use tenure_core::{Nonce, Token};
 use tenure_dialects::zookeeper::{Layout, LockPath};
 use tenure_store::{
@@ -90,6 +92,7 @@ impl Admin for Shared {
     }
 }
 
+/// Awaits `request`, and returns `None` if its node does not exist.
 async fn if_node_exists<T>(
     request: impl Future<Output = Result<T, Error>>,
 ) -> Result<Option<T>, Error> {

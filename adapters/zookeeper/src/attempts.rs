@@ -1,3 +1,5 @@
+//! Tracks each attempt to acquire a lock: its session, its node in the queue, and its watch.
+
 use std::{
     collections::HashMap,
     fmt, ptr,
@@ -40,6 +42,7 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
+    /// Starts the dialect's conversation for `request`, as a writer or as a reader.
     pub(crate) fn start(
         self,
         layout: Layout,
@@ -55,6 +58,7 @@ impl Mode {
     }
 }
 
+/// What the store knows about one attempt.
 struct Record {
     session: Arc<Session>,
     lock: LockPath,
@@ -62,11 +66,12 @@ struct Record {
     attempt: Attempt,
     notices: Notices,
     watch: Option<Watch>,
-    /// When its state machine last made a request.
+    /// When the attempt's state machine last made a request.
     last_request: Instant,
-    /// Its node is being deleted, so only a release may send operations.
+    /// Whether the attempt's node is being deleted, so that only a release may send operations.
     releasing: bool,
-    /// An `Enqueue` has succeeded before any reconnect, so it is a holder or a waiter.
+    /// Whether an `Enqueue` has succeeded before any reconnect, which makes the attempt a holder or
+    /// a waiter.
     confirmed: bool,
 }
 
@@ -83,7 +88,7 @@ pub(crate) struct Outcome {
     pub(crate) as_of: Option<Instant>,
     /// The watch on the predecessor's node.
     pub(crate) watcher: Option<OneshotWatcher>,
-    /// There is no predecessor to watch, so the waiter should claim at once.
+    /// Whether there is no predecessor to watch, so that the waiter should claim at once.
     pub(crate) woken: bool,
 }
 

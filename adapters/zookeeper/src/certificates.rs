@@ -42,7 +42,8 @@ impl Certificates {
                 tls::Settings::default().with_ca(Some(ca.into())).with_identity(identity.cloned());
             Ok((certs.build().map_err(bad("ca"))?, settings))
         })?;
-        // The client library accepts no provider.
+        // The client library cannot be given a rustls crypto provider, so it needs the process-wide
+        // one.
         tls::install_default_provider();
         Ok(Self(loaded))
     }

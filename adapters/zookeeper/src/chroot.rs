@@ -1,9 +1,11 @@
+//! Creates the *chroot*: the node that the URL's path names, below which all locks are.
+
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
 /// Creates the client's chroot if it is missing.
 pub(crate) async fn create_if_missing(client: &Client, acls: Acls<'static>) -> Result<(), Error> {
     let chroot = client.path();
-    // Creating a node needs the permission even if the node exists.
+    // Look before creating, because a create needs the permission even if the node exists.
     if chroot == "/" || !is_missing(client).await? {
         return Ok(());
     }

@@ -1,3 +1,5 @@
+//! Sends the dialect's operations in one ZooKeeper session, and tracks that session's state.
+
 use std::{
     fmt, iter,
     pin::Pin,
@@ -31,9 +33,10 @@ pub(crate) const ANY_VERSION: i32 = -1;
 /// The client of one session, and the times at which the server last answered it.
 pub(crate) struct Connection {
     clients: Clients,
-    /// Has not seen any change since the session was opened. Only its clones are polled.
+    /// A watcher from when the session was opened. Only its clones are polled, so they report any
+    /// change of state since then.
     changes: StateWatcher,
-    /// No further login will be tried.
+    /// Whether the session was declared over, so that no further login will be tried.
     is_abandoned: AtomicBool,
     /// The servers' address, for errors.
     server: String,

@@ -1,3 +1,5 @@
+//! Converts the errors of the client library and the dialect to [`StoreError`]s.
+
 use std::fmt::Display;
 
 use tenure_core::Failure;
@@ -66,7 +68,8 @@ pub(crate) fn no_chroot(server: &impl Display, chroot: &str, error: &Error) -> S
 
 /// Returns the error for a session whose login is refused, and will be tried again.
 pub(crate) fn not_resumed(server: &impl Display) -> StoreError {
-    from_code(server, ErrorCode(-115), Failure::NotSent)
+    const AUTH_FAILED: ErrorCode = ErrorCode(-115);
+    from_code(server, AUTH_FAILED, Failure::NotSent)
 }
 
 /// Converts the dialect's error.

@@ -1,3 +1,6 @@
+//! Fences in ZooKeeper, and the transactions that they protect. A fence is a node whose data is the
+//! highest token.
+
 use tenure_core::{ReadToken, Token};
 use tenure_dialects::zookeeper::{
     LockPath,

@@ -12,16 +12,17 @@ pub(crate) struct Holder {
     /// The name of the entry's node.
     pub(crate) place: String,
     pub(crate) data: Vec<u8>,
-    /// The transaction that created it, which is its token.
+    /// The ID of the transaction that created the node, which is the holder's token.
     pub(crate) czxid: i64,
-    /// Lock clients create only ephemeral entries. Any other is named like one by chance.
+    /// Whether the node is ephemeral. Lock clients create only ephemeral entries, so any other node
+    /// is named like an entry by chance.
     pub(crate) is_ephemeral: bool,
 }
 
 impl Holder {
     /// Returns the holders of the lock at this path, the earliest first.
     pub(crate) async fn find(client: &Client, path: &LockPath) -> Result<Vec<Self>, Error> {
-        // A server that lags behind would still name the previous holder (S31).
+        // Sync first, because a server that lags behind would still name the previous holder (S31).
         client.sync(path.as_str()).await?;
         loop {
             if let Some(holders) =
@@ -106,6 +107,7 @@ impl Holder {
     }
 }
 
+/// Returns the status of a lock that has these holders.
 pub(crate) fn status(name: LockName, holders: &[Holder]) -> LockStatus {
     let path = LockPath::of(name.as_bytes());
     let mut status = LockStatus::new(name, Inspection::Free);

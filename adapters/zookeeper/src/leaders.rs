@@ -1,3 +1,5 @@
+//! The value that an elected leader publishes: `proclaim` writes it, and `look` reads it.
+
 use tenure_core::Leader;
 use tenure_dialects::zookeeper::{LockPath, leader};
 use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
@@ -69,6 +71,7 @@ async fn publish(
 
         match transaction.commit().await {
             Ok(_) => return Ok(true),
+            // The first operation failed, so the leader's queue entry is gone.
             Err(OperationFailed { index: 0, source: Error::NoNode }) => return Ok(false),
             // Another write came first, perhaps of an older value, so read the node again.
             Err(OperationFailed {
@@ -92,6 +95,7 @@ async fn read_leader(
         return Ok(None);
     };
 
+    // An entry of Curator's `LeaderLatch` holds the value itself.
     if let Some(leader) = leader::latch(&place, &data, czxid) {
         return Ok(Some(LeaderRecord::new(leader, None, &data)));
     }

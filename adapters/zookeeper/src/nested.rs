@@ -15,6 +15,7 @@ pub(crate) async fn without_nested_locks(
 ) -> Result<Vec<String>, Error> {
     let check = |child: &str| {
         let is_ambiguous =
+            // `first` finds an entry only if the name looks like one.
             first(&[child]).is_some() && LockPath::parse(&format!("/{child}")).is_some();
         is_ambiguous.then(|| client.check_stat(&format!("{parent}/{child}")))
     };
@@ -23,6 +24,7 @@ pub(crate) async fn without_nested_locks(
     for (child, check) in children.into_iter().zip(checks) {
         if let Some(check) = check {
             match check.await {
+                // A node without an ephemeral owner is persistent, so it is a nested lock.
                 Ok(Some(stat)) if stat.ephemeral_owner == 0 => continue,
                 Ok(_) | Err(Error::NoAuth) => {}
                 Err(error) => return Err(error),

@@ -36,6 +36,8 @@ pub(crate) async fn open(
     refuse_after_fork()?;
     let started = now();
     let mut causes = Vec::new();
+
+    // This future ends only when waiting any longer for a session is pointless.
     let diagnosing = async {
         sleep(PROBE_TIME).await;
         causes = join_all(address.hosts().map(|(host, port)| probe(address, host, port))).await;
@@ -68,8 +70,10 @@ pub(crate) async fn open(
     Err(StoreError::not_sent(format!("{address}: no session within {limit:.1?}{causes}")))
 }
 
-/// The client library's sockets and timers depend on `async-io`'s thread, which starts only once. A
-/// child would wait in vain, and add its sockets to the poller that it shares with its parent.
+/// Fails in a forked child of a process that has used the client library.
+///
+/// The library's sockets and timers depend on `async-io`'s thread, which starts only once. A child
+/// would wait in vain, and add its sockets to the poller that it shares with its parent.
 fn refuse_after_fork() -> Result<(), StoreError> {
     static FIRST_PROCESS: AtomicU32 = AtomicU32::new(0);
     match FIRST_PROCESS.compare_exchange(0, process::id(), Relaxed, Relaxed) {

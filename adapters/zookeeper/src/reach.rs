@@ -16,16 +16,16 @@ use zookeeper_client::{Client, Error, StateWatcher};
 
 use crate::{address::Address, connection::now};
 
-/// How long the library tries before the names' addresses are raced.
+/// How long the library tries the host names by itself, before their IP addresses are raced.
 const NAMES_ALONE: Duration = Duration::from_secs(1);
 
-/// Enough for the library to leave a silent server and get a session from the next.
+/// Enough time for the library to give up on a silent server and get a session from the next.
 const ORDINARY_TIME: Duration = Duration::from_millis(2_500);
 
 /// A session that has just been opened.
 pub(crate) struct Opened {
     pub(crate) client: Client,
-    /// A time before it began.
+    /// A time before the session began.
     pub(crate) started: Instant,
     /// Reports every change of its state since then.
     pub(crate) changes: StateWatcher,
@@ -51,9 +51,11 @@ async fn connect_normally(address: &Address, ttl: Duration) -> Result<Opened, Er
     }
 }
 
-/// Adds the addresses of names that are slow to connect to. The names stay, since servers may move.
+/// Connects with the working IP addresses of slow host names added to the list. The names stay in
+/// the list, since servers may move.
 async fn connect_by_ip(address: &Address, ttl: Duration) -> Result<Opened, Error> {
-    // The library would verify the certificate for the IP address.
+    // This cannot work with TLS, because the library would verify the certificate for the IP
+    // address.
     if address.is_tls() {
         return pending().await;
     }
@@ -86,7 +88,7 @@ async fn until_open(address: &Address, ttl: Duration) -> Result<Opened, Error> {
     loop {
         let started = now();
         match address.open(ttl).await {
-            // The library allows only the session's timeout.
+            // The library gives up after the session's timeout, so try again.
             Err(Error::Timeout) => {}
             opened => {
                 return opened.map(|client| Opened {

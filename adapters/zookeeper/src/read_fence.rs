@@ -1,4 +1,7 @@
 //! The fence for readers.
+//!
+//! A resource has two nodes: the fence itself, and a *note* that readers write together with it.
+//! The dialect's `judge_read` decides from both whether a reader is stale.
 
 use tenure_core::ReadToken;
 use tenure_dialects::zookeeper::{
@@ -19,7 +22,7 @@ pub(crate) async fn check(
 ) -> Result<Result<(), Refusal>, Error> {
     let client = connection.client();
     let paths = [resource.fence(), resource.read_note()];
-    // A server that lags behind would admit a deposed reader.
+    // Sync first, because a server that lags behind would admit a stale reader.
     client.sync(resource.as_str()).await?;
 
     loop {
@@ -44,6 +47,7 @@ pub(crate) async fn check(
             verdict => return Ok(verdict.map(drop)),
         };
 
+        // Raise both nodes in one transaction, which fails if either has changed since the read.
         let options = CreateMode::Persistent.with_acls(connection.acls());
         if fence.is_none() {
             client.mkdir(resource.as_str(), &options).await?;

@@ -1,3 +1,6 @@
+//! The self-check: tests this user's permissions, and derives the store's guarantees and findings
+//! from the servers' settings.
+
 use std::time::Duration;
 
 use tenure_dialects::zookeeper::survey::voters;
@@ -54,6 +57,7 @@ pub(crate) async fn check_permissions(
     probed.await.map_err(|error: Error| refused(chroot, &error))
 }
 
+/// Converts the error of the permission check, and adds a remedy where one is known.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other errors are not configuration errors")]
 fn refused(chroot: &str, error: &Error) -> ConnectError {
     match error {
@@ -146,6 +150,7 @@ pub(crate) fn assess(
         .with_sharing(Sharing::Queued);
     guarantees.unique_tokens = true;
 
+    // A standalone server's configuration lists no voters.
     let is_standalone = voters == Some(0);
     let known_tick = stated_tick.or(survey.tick);
     // By default, the shortest session timeout is two ticks.

@@ -1,3 +1,6 @@
+//! A session that many locks share. A renewal *checks* that its node still exists, and the session
+//! batches these checks into transactions.
+
 use std::{
     future::ready,
     sync::{Arc, Mutex},
@@ -77,7 +80,7 @@ async fn send_checks(connection: Arc<Connection>, mut queue: mpsc::UnboundedRece
             checks.push(next);
         }
 
-        // Skip those that were cancelled.
+        // Skip the checks whose callers have stopped waiting.
         checks.retain(|check| !check.answer.is_closed());
         if checks.is_empty() {
             continue;

@@ -1,3 +1,5 @@
+//! The store's sessions. A lock's TTL is its session's timeout, so each TTL needs its own session.
+
 use std::{
     collections::HashMap,
     sync::{Arc, Mutex},
@@ -78,7 +80,7 @@ impl Sessions {
         let opening = || {
             let sessions = Arc::clone(self);
             async move {
-                // It continues after the caller's timeout, so that the next request finds the
+                // Opening continues after the caller's timeout, so that the next request finds the
                 // session.
                 let address = &sessions.address;
                 let opened = open(address, ttl, address.connect_timeout).await?;

@@ -15,7 +15,7 @@ impl Spawn for Tokio {
     }
 }
 
-/// Runs a connect, which spawns the session's task.
+/// Runs `connect` so that the session's task, which it spawns, runs on tokio.
 pub(crate) fn on_tokio<T>(connect: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut connect = Box::pin(connect);
     poll_fn(move |context| {

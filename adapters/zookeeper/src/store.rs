@@ -1,3 +1,5 @@
+//! The ZooKeeper store: connecting, and executing the requests of locks.
+
 use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Nonce, Reply, RequestKind, Waiting};
@@ -35,6 +37,7 @@ const PROBE_TIME: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct ZooKeeperStore(pub(crate) Arc<Shared>, Mode);
 
+/// The state that all clones of a store share, whether they take exclusive or shared locks.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) sessions: Arc<Sessions>,
@@ -80,6 +83,7 @@ impl ZooKeeperStore {
         connecting::within(&server, rest, Self::check(address, opened, probe_time)).await
     }
 
+    /// Runs the self-check in the session `opened`, and builds the store.
     async fn check(
         address: Address,
         opened: Opened,
@@ -88,6 +92,7 @@ impl ZooKeeperStore {
         let client = &opened.client;
         check_permissions(client, address.acls).await?;
         let voters = count_voters(client).await?;
+        // A standalone server's configuration lists no voters.
         if voters == Some(0) {
             check_one_server(client, &address, probe_time).await?;
         }
@@ -124,6 +129,8 @@ impl Shared {
         let nonce = call.request.nonce();
         let lock = LockPath::of(call.lock.as_bytes());
         let limit = timeouts::before_sending(call.time_left);
+
+        // Find the attempt's session and state. Only an enqueue creates them.
         let known = match call.request {
             RequestKind::Enqueue { term, .. } => {
                 let session = self.session(mode, lock, nonce, term, limit).await?;

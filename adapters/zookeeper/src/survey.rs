@@ -33,6 +33,7 @@ impl Survey {
         let (srvr, conf, shortest, longest) = tokio::join!(
             run_command(host, port, SRVR, limit),
             run_command(host, port, CONF, limit),
+            // The server clamps these extreme timeouts to its limits.
             granted_timeout(host, port, 1, limit),
             granted_timeout(host, port, i32::MAX, limit),
         );
@@ -102,6 +103,8 @@ mod tests {
         assert_eq!(granted, None);
 
         let (mut client, _) = server.accept().await.unwrap();
+        // The handshake's response: a length of four bytes, and 37 bytes whose values do not
+        // matter.
         let mut answer = [1; 41];
         answer[..4].copy_from_slice(&37_i32.to_be_bytes());
         client.write_all(&answer).await.unwrap();

@@ -39,6 +39,7 @@ impl<const V: usize> defmt::Format for Leader<V> {
     }
 }
 
+/// A leader's value: the first `length` bytes of a fixed buffer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Value<const V: usize> {
     bytes: [u8; V],

@@ -1,3 +1,5 @@
+//! The [`Machine`] of an election, which adds the leader's value to a lease.
+
 use tenure_core::{
     Election, ElectionInput, ElectionOutput, Failure, Held, Input, Instant, LeaseConfig, OpId,
     Output,
@@ -32,7 +34,8 @@ pub(super) struct ElectionMachine<const V: usize> {
 
 #[derive(Clone, Copy)]
 enum Read<const V: usize> {
-    /// Until it is sent, any reply belongs to a read that was cancelled.
+    /// The observer waits for a read. Until that is sent, any reply belongs to an earlier read that
+    /// was cancelled.
     Wanted {
         is_sent: bool,
     },
@@ -73,6 +76,7 @@ fn poll(election: &mut Election, wants_read: &mut bool) -> Next {
                 *wants_read = false;
                 let timeout = election.config().attempt_timeout();
                 let respond_by = clock::now().checked_add(timeout).unwrap_or(Instant::NEVER);
+                // The core's machine never sees this request, so its ID does not matter.
                 let op = OpId { instance: 0, generation: 0, sequence: 0 };
                 return Next::Request(Request { op, kind: Kind::ReadLeader, respond_by });
             }

@@ -1,4 +1,7 @@
 //! When the runner connects, and what a failed connection means for a request.
+//!
+//! Each connection starts with a *marker*: a unique command whose reply separates this connection's
+//! replies from older ones on the same line.
 
 use std::{collections::HashSet, net::SocketAddr, time::Duration as CoreDuration};
 
@@ -22,6 +25,8 @@ fn a_connect_outlives_its_request_which_is_never_sent() {
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let denied = valve.try_acquire([1; 16]).await.unwrap_err();
         assert_eq!(denied.reason, DenyReason::Failed(Failure::NotSent));
+
+        // The connect finishes later, and the next request uses that connection.
         Timer::after_secs(40).await;
         assert_eq!(redis.server().commands.len(), 1, "only the marker");
         assert!(valve.try_acquire([2; 16]).await.is_ok());
@@ -32,6 +37,7 @@ fn a_connect_outlives_its_request_which_is_never_sent() {
 #[test]
 fn a_connect_is_dropped_at_its_timeout() {
     let limit = |seconds| Options::new().connect_timeout(CoreDuration::from_secs(seconds));
+    // Each case is the options, how many seconds a connect takes, and whether the acquire succeeds.
     for (options, seconds, works) in [
         (Options::new(), 31, false),
         (limit(5), 4, true),
@@ -56,12 +62,14 @@ fn a_holder_stops_in_time_while_a_connect_or_a_write_hangs() {
         redis.server().write_time = TTL * 100;
         redis.server().connect_time = TTL * 100;
         guard.stopping().await;
-        assert_eq!((Instant::now().as_secs(), redis.connections()), (8, 2));
+        assert_eq!(Instant::now().as_secs(), 8);
+        assert_eq!(redis.connections(), 2);
     });
 }
 
 #[test]
 fn reconnects_only_after_errors_that_a_new_connection_can_cure() {
+    // Each case is an error reply, and the total number of connections afterwards.
     for (error, connections) in
         [("READONLY no", 2), ("NOAUTH no", 2), ("NOPERM no", 2), ("OOM no", 1), ("WRONGTYPE no", 1)]
     {
@@ -82,6 +90,8 @@ fn a_missing_permission_costs_one_connection_in_30_seconds() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         valve.acquire([1; 16]).await.unwrap().release().await;
+
+        // Each step is a pause in seconds, and the total number of connections afterwards.
         for (pause, connections) in [(0, 2), (20, 2), (9, 2), (1, 3), (2, 3)] {
             Timer::after_secs(pause.into()).await;
             redis.fail("NOPERM no");
@@ -98,10 +108,14 @@ fn a_waiter_outlasts_a_failover() {
     let redis = Redis::default();
     with_options(&redis, Options::new(), async |mut valve| {
         valve.acquire([1; 16]).await.unwrap().release().await;
+
+        // The primary has become a replica.
         redis.fail("READONLY no");
         valve.try_acquire([2; 16]).await.unwrap_err();
         redis.fail("");
         redis.server().info = "role:slave".into();
+
+        // It is promoted again while the acquire waits.
         let promote = async {
             Timer::after(TTL).await;
             redis.server().info.clear();
@@ -116,6 +130,8 @@ fn a_grant_whose_reply_is_lost_is_released() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         valve.acquire([1; 16]).await.unwrap().release().await;
+
+        // The server grants the lock, but the connection ends before the reply.
         redis.refuse(true);
         valve.try_acquire([2; 16]).await.unwrap_err();
         assert!(redis.holder("valve").is_some());
@@ -126,8 +142,9 @@ fn a_grant_whose_reply_is_lost_is_released() {
 
 #[test]
 fn a_broken_connection_fails_the_request_at_once() {
-    let long = format!("granted {}77", "0".repeat(503));
-    for fault in ["end", "write", "renewed", &long] {
+    let too_long_reply = format!("granted {}77", "0".repeat(503));
+    // The connection ends, a write fails, the reply is impossible, or the reply is too long.
+    for fault in ["end", "write", "renewed", &too_long_reply] {
         let redis = Redis::default();
         with_locks(&redis, ["valve"], async |[mut valve]| {
             valve.acquire([1; 16]).await.unwrap().release().await;

@@ -23,7 +23,8 @@ impl log::Log for Logger {
     fn flush(&self) {}
 }
 
-/// Checks that `test` logs one line that begins with each of `starts`.
+/// Checks that `test` logs exactly one line for each of `starts`, in order, and that each line
+/// begins with that text.
 #[track_caller]
 fn assert_logs(starts: &[&str], test: impl FnOnce()) {
     let _ = log::set_logger(&Logger);
@@ -38,6 +39,9 @@ fn assert_logs(starts: &[&str], test: impl FnOnce()) {
 #[test]
 fn each_refusal_has_its_own_kind_and_text() {
     let login = Options::new().login("app", "secret");
+
+    // Each case is the client's options, the server's `INFO` and error reply, and the expected kind
+    // and text of the error.
     for (options, info, error, kind, text) in [
         (Options::new(), "", "", ErrorKind::Login, "the login is missing"),
         (login.login("app", "wrong"), "", "", ErrorKind::Login, "WRONGPASS"),
@@ -68,9 +72,13 @@ fn an_error_belongs_to_one_lock_and_lasts_until_the_server_answers() {
     let redis = Redis::default();
     with_locks(&redis, ["valve", "__tenure:x"], async |[mut valve, mut reserved]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
+
+        // The error of one lock does not show on another.
         let denied = reserved.acquire([2; 16]).await.unwrap_err();
         assert!(denied.to_string().starts_with("names that begin with"), "{denied}");
         assert_eq!(guard.last_error(), None);
+
+        // A failed renewal sets the error, and a failed release does not replace it.
         redis.fail("ERR ACL failure in script: no");
         while guard.last_error().is_none() {
             Timer::after_millis(1).await;
@@ -81,6 +89,7 @@ fn an_error_belongs_to_one_lock_and_lasts_until_the_server_answers() {
         guard.release().await;
         assert_eq!(valve.last_error().unwrap().kind(), ErrorKind::Permission);
 
+        // An answer clears the error, even if the lock is busy. A timeout sets a new one.
         redis.take("valve");
         with_timeout(TTL, valve.acquire([3; 16])).await.unwrap_err();
         assert_eq!(valve.last_error(), None);
@@ -97,6 +106,8 @@ fn a_refusal_after_a_slow_connect_reaches_the_next_request() {
     let refused = "WARN connect failed: Redis replied: WRONGPASS invalid";
     assert_logs(&[refused, refused], || {
         with_options(&redis, Options::new().login("", "wrong"), async |mut valve| {
+            // The first request times out during the connect, so only the second learns of the
+            // refusal.
             for (entropy, kind) in [(1, ErrorKind::Connection), (2, ErrorKind::Login)] {
                 let denied = valve.try_acquire([entropy; 16]).await.unwrap_err();
                 assert_eq!(denied.cause.unwrap().kind(), kind);
@@ -123,6 +134,7 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
     ];
     assert_logs(&lines, || {
         with_options(&redis, Options::new().login("", "secret"), async |mut valve| {
+            // Lose a lease, which a renewal detects.
             let guard = valve.acquire([1; 16]).await.unwrap();
             Timer::after(TTL).await;
             redis.free("valve");
@@ -130,9 +142,14 @@ fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
             assert!(lost.to_string().ends_with("stopped: the server no longer has it"));
             drop(guard);
             Timer::after(TTL).await;
+
+            // The server's error contains the password and a terminal escape, which are both
+            // masked.
             redis.fail("READONLY secret \x1b[2J");
             valve.try_acquire([2; 16]).await.unwrap_err();
             redis.fail("");
+
+            // Lose a lease, which the release detects.
             let guard = valve.acquire([3; 16]).await.unwrap();
             redis.free("valve");
             guard.release().await;

@@ -48,6 +48,7 @@ fn all_tasks_on_one_guard_see_the_loss_without_spinning() {
         redis.free("valve");
         redis.server().read_time = Duration::from_millis(50);
 
+        // Six tasks wait for the loss, which the first renewal reveals.
         let mut tasks = [(); 6].map(|()| Task::new(guard.lost()));
         while Instant::now().as_secs() < 5 {
             for task in &mut tasks {
@@ -85,6 +86,7 @@ fn work_that_blocks_past_the_deadline_is_not_polled_again() {
 fn a_grant_that_expired_before_it_was_seen_is_denied() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
+        // Block the executor for a whole TTL as soon as the server has granted the lock.
         let block = poll_fn(|_| match redis.holder("valve") {
             Some(_) => {
                 MockDriver::get().advance(TTL);
@@ -101,10 +103,11 @@ fn a_grant_that_expired_before_it_was_seen_is_denied() {
 fn a_token_that_went_back_is_reported_for_that_grant_only() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
-        for (token, seen) in [(7, None), (3, Some(7)), (8, None)] {
+        // Each case is the granted token, and the higher one that is reported as seen before.
+        for (token, higher_seen) in [(7, None), (3, Some(7)), (8, None)] {
             redis.server().next_reply = Some(format!("granted {token}"));
             let guard = valve.acquire([token; 16]).await.unwrap();
-            assert_eq!(guard.token_went_back().map(|token| token.get()), seen);
+            assert_eq!(guard.token_went_back().map(|token| token.get()), higher_seen);
             guard.release().await;
         }
     });
@@ -115,6 +118,8 @@ fn a_loss_that_a_renewal_reveals_during_the_release_is_reported() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
+
+        // Remove the lease, and start the release while the reply to a renewal is on its way.
         Timer::after_secs(4).await;
         redis.free("valve");
         redis.server().read_time = Duration::from_millis(500);

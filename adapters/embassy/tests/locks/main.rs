@@ -1,4 +1,6 @@
 //! Tests of locks against a simulated Redis server, on a mock clock.
+//!
+//! The array in `acquire([1; 16])` is the entropy, which must differ between attempts.
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod connections;
@@ -106,7 +108,7 @@ fn a_dropped_guard_and_a_cancelled_acquire_are_released() {
         drop(valve.acquire([1; 16]).await.unwrap());
         redis.until_free("valve").await;
 
-        // The server grants it, but the caller times out before the reply arrives.
+        // The server grants the lock, but the caller times out before the reply arrives.
         redis.hold_back(true);
         assert!(with_timeout(Duration::from_millis(10), valve.acquire([2; 16])).await.is_err());
         assert!(redis.holder("valve").is_some());
@@ -120,6 +122,8 @@ fn a_silent_server_ends_the_work_before_the_lease() {
     let redis = Redis::default();
     with_locks(&redis, ["valve"], async |[mut valve]| {
         let guard = valve.acquire([1; 16]).await.unwrap();
+
+        // Cut off the server, and run work that never ends. It notes when it is told to stop.
         redis.cut(true);
         let warned = Cell::new(None);
         let work = async {
@@ -127,6 +131,9 @@ fn a_silent_server_ends_the_work_before_the_lease() {
             warned.set(Some(Instant::now()));
             pending::<()>().await
         };
+
+        // The work is dropped while the server still has the lease, one grace period after the
+        // warning.
         let lost = guard.run(work).await.unwrap_err();
         assert_eq!(lost.reason, LossReason::Expired);
         assert!(guard.held().is_none());
@@ -134,6 +141,7 @@ fn a_silent_server_ends_the_work_before_the_lease() {
         let grace = Instant::now() - warned.get().unwrap();
         assert_eq!(grace, Duration::from_secs(1));
 
+        // The lock can be acquired again once the server is reachable.
         let old = guard.token();
         drop(guard);
         redis.cut(false);
@@ -143,6 +151,7 @@ fn a_silent_server_ends_the_work_before_the_lease() {
 
 #[test]
 fn a_guard_signals_in_time_without_its_runner() {
+    // Each case is a method of the guard, and about when it completes in ms.
     for (wait, millis) in [("stopping", 9_000), ("lost", 10_000), ("run", 10_000)] {
         let redis = Redis::default();
         let mut leases = Leases::new(config(), ["valve"]).unwrap();

@@ -17,16 +17,21 @@ fn every_option_reaches_the_server_on_every_connection() {
         let guard = valve.acquire([1; 16]).await.unwrap();
         let acquire = redis.server().commands.pop().unwrap();
         assert!(acquire.contains("}:valve shop:__tenure:1:token ") && acquire.ends_with(" clock"));
+
+        // The server forgets the login, which forces a second connection.
         redis.server().is_logged_in = false;
         Timer::after(TTL * 2).await;
         assert!(guard.release().await.confirmed);
     });
+
+    // Each of the two connections sent each of these commands.
     assert_eq!(["AUTH app secret", "SELECT 2", "INFO"].map(|command| redis.count(command)), [2; 3]);
 }
 
 #[test]
 fn run_sends_only_scripts_and_skips_the_replies_to_the_programs_commands() {
     let redis = Redis::default();
+    // These stand for the replies to commands that the program sent before the runner's own.
     redis
         .server()
         .answers
@@ -41,6 +46,7 @@ fn run_sends_only_scripts_and_skips_the_replies_to_the_programs_commands() {
 fn old_replies_do_not_answer_the_login_or_the_request() {
     let long = "z".repeat(900);
     let check = "-NOPERM no permissions to run the 'config|get' command\r\n".repeat(3);
+    // Each is something that an earlier connection could have left unread on the line.
     for old in [
         &check,
         "ted 7\r\n",
@@ -64,6 +70,7 @@ fn old_replies_do_not_answer_the_login_or_the_request() {
 
 #[test]
 fn the_self_check_may_take_longer_than_a_request_but_not_for_ever() {
+    // Each case is the number of lines in `INFO`, and whether the check finishes in time.
     for (lines, passes) in [(500, true), (3_500, false)] {
         let redis = Redis::default();
         redis.server().info = "name:val\r\n".repeat(lines);

@@ -44,11 +44,15 @@ pub(crate) struct Server {
     /// The nonce and the value of each lock's last leader.
     values: HashMap<String, (String, String)>,
     locks: HashMap<String, Held>,
+    /// The last token that was granted.
     tokens: u64,
     scripts: HashSet<String>,
+    /// The client's bytes that do not form a whole command yet.
     received: Vec<u8>,
+    /// The bytes of replies that the client has not read yet.
     pub(crate) answers: VecDeque<u8>,
     reader: Option<Waker>,
+    /// The time of each connect.
     pub(crate) connects: Vec<Instant>,
     /// Set by [`Redis::hold_back`].
     holds_back: bool,
@@ -103,6 +107,7 @@ impl Redis {
         self.server().commands.iter().filter(|command| command.contains(text)).count()
     }
 
+    /// Deletes the lock without telling its holder.
     pub(crate) fn free(&self, lock: &str) {
         self.server().locks.remove(lock);
     }

@@ -23,8 +23,12 @@ fn pauses(redis: &Redis) -> Vec<u64> {
 fn a_single_try_succeeds_after_a_slow_connect_and_each_boot_has_its_own_marker() {
     let redis = Redis::default();
     redis.server().connect_time = Duration::from_secs(5);
+
+    // Each boot returns its first command, which is the marker: the unique command that separates a
+    // connection's replies from older ones.
     let markers = [1, 2].map(|boot| {
         with_link(&redis, async |link, [mut valve, _]| {
+            // Three calls share one connection, even though one of them is cancelled.
             let cancelled = with_timeout(Duration::from_secs(1), link.connect([boot; 16]));
             join(link.connect([boot + 10; 16]), cancelled).await.0.unwrap();
             link.connect([boot + 20; 16]).await.unwrap();
@@ -38,6 +42,8 @@ fn a_single_try_succeeds_after_a_slow_connect_and_each_boot_has_its_own_marker()
 
 #[test]
 fn connect_fails_only_if_waiting_cannot_help_and_stops_when_it_is_dropped() {
+    // Each case is the entropy, the server's `INFO` and error reply, and the kind of the error.
+    // `None` means that the connect keeps trying.
     for (entropy, info, error, kind) in [
         (0, "", "", Some(ErrorKind::ZeroEntropy)),
         (1, "", "NOAUTH no", Some(ErrorKind::Login)),
@@ -65,8 +71,12 @@ fn idle_waits_for_the_releases_of_a_dropped_guard_and_a_cancelled_acquire() {
     with_link(&redis, async |link, [mut valve, mut pump]| {
         link.idle().await;
         assert_eq!(redis.connections(), 0);
+
+        // The link is not idle while a lease is held.
         let guard = valve.acquire([1; 16]).await.unwrap();
         with_timeout(TTL / 2, link.idle()).await.unwrap_err();
+
+        // It becomes idle once the cancelled acquire and the dropped guard have both been released.
         with_timeout(Duration::from_millis(10), pump.acquire([2; 16])).await.unwrap_err();
         drop(guard);
         assert!(redis.holder("pump").is_some());
@@ -79,6 +89,8 @@ fn idle_waits_for_the_releases_of_a_dropped_guard_and_a_cancelled_acquire() {
 fn failing_connects_back_off_to_at_most_30_seconds_until_one_succeeds() {
     for seed in 1..=12 {
         let redis = Redis::default();
+        // For 150 s, the server refuses connections, is silent or is loading, depending on the
+        // seed.
         redis.refuse(seed % 3 == 0);
         redis.cut(seed % 3 == 1);
         redis.fail("LOADING no");
@@ -96,10 +108,13 @@ fn failing_connects_back_off_to_at_most_30_seconds_until_one_succeeds() {
                 redis.fail("");
             };
             join(wait, recover).await;
+
+            // The pauses start short, and are long from the tenth on.
             let pauses = pauses(&redis);
             let is_long = |pause| (12_000..=30_000).contains(pause);
             assert!(pauses[0] < 2_500 && pauses[9..].iter().all(is_long), "{seed}: {pauses:?}");
 
+            // The success has reset the backoff, so two more failures cause no pause.
             redis.fail("NOAUTH no");
             for entropy in [200, 201] {
                 valve.try_acquire([entropy; 16]).await.unwrap_err();

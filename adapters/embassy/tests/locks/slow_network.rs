@@ -31,6 +31,7 @@ const ROUND_TRIP_MILLIS: u64 = 400;
 /// The packets in one direction, each with its time of arrival.
 type Wire = RefCell<VecDeque<(Instant, Vec<u8>)>>;
 
+/// A network device for one end of the link.
 struct Port<'a> {
     incoming: &'a Wire,
     outgoing: &'a Wire,
@@ -151,6 +152,7 @@ fn a_connection_takes_three_round_trips_after_tcps_own_and_a_lease_survives_reco
 
         let work = async {
             link.connect([1; 16]).await.unwrap();
+            // One round trip is TCP's own, and three set up the connection.
             assert_eq!(Instant::now().as_millis() / ROUND_TRIP_MILLIS, 1 + 3);
             let guard = valve.try_acquire([2; 16]).await.unwrap();
             assert!(select(Timer::after_secs(100), guard.stopping()).await.is_first());

@@ -1,4 +1,7 @@
 //! Reuses etcd leases between attempts, which saves an acquire the round trip that creates one.
+//!
+//! In this file, a *lease* is etcd's object with a TTL, to which an attempt's key is attached. A
+//! *predecessor* is an earlier key in the lock's queue.
 
 use std::{
     collections::HashMap,
@@ -29,7 +32,7 @@ pub(crate) struct LeasePool {
 #[derive(Default)]
 struct State {
     in_use: HashMap<Nonce, Attempt>,
-    /// By requested TTL, with the most recently returned last.
+    /// The idle leases by requested TTL, with the most recently returned last.
     idle: HashMap<Duration, Vec<IdleLease>>,
     idle_count: usize,
     /// The number of attempts at which abandoned ones are next removed.
@@ -46,13 +49,15 @@ struct Attempt {
     requested_ttl: Duration,
     /// How many requests to create the key or revoke the lease may still reach etcd.
     unresolved: u32,
-    /// The edition of the latest value that it proclaimed as a leader.
+    /// The edition (sequence number) of the latest value that the attempt has published as a
+    /// leader.
     edition: Option<u32>,
-    /// Another key is attached to its lease.
+    /// Whether another key, such as a holder record, is attached to the lease.
     attached: bool,
-    /// Its key was created, and may exist until a release, even if a later request failed.
+    /// Whether the attempt's key was created. It may exist until a release, even if a later request
+    /// failed.
     key_created: bool,
-    /// The latest response showed a predecessor, so the next claim needs no request.
+    /// Whether the latest response showed a predecessor, so that the next claim needs no request.
     blocked: bool,
 }
 
@@ -100,8 +105,9 @@ impl LeasePool {
         let reusable_lease = match state.in_use.get_mut(&nonce) {
             Some(attempt) => {
                 attempt.blocked = false;
-                // A request in flight could affect the lease's next user. A leader's key has a
-                // different value, so only revoking the lease deletes it.
+                // Keep the lease for reuse only if that is safe. A request in flight could affect
+                // the lease's next user. A leader's key has a different value, so only revoking the
+                // lease deletes it.
                 let keep =
                     attempt.unresolved == 0 && attempt.edition.is_none() && !attempt.attached;
                 if !keep && matches!(request, RequestKind::Release { .. }) {
@@ -149,7 +155,8 @@ impl LeasePool {
         }
     }
 
-    /// Returns and clears that flag, so that it answers only one claim.
+    /// Returns and clears the flag of [`set_blocked`](Self::set_blocked), so that it answers only
+    /// one claim.
     pub(crate) fn take_blocked(&self, nonce: Nonce) -> bool {
         self.state().in_use.get_mut(&nonce).is_some_and(|attempt| mem::take(&mut attempt.blocked))
     }

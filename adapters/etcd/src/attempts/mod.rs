@@ -57,6 +57,7 @@ impl Attempts {
             return Ok(self.not_yet(nonce).into());
         }
 
+        // Run the request's conversation, one etcd operation at a time.
         let pending = self.leases.begin(call.request, self.clock.now());
         let start = if mode == Mode::Shared { dialect::start_shared } else { dialect::start };
         let (mut conversation, mut step) =
@@ -93,6 +94,7 @@ impl Attempts {
         let summary = outcome.as_ref().map_err(StoreError::failure).copied();
         self.leases.finish(pending, conversation.reusable_lease(), summary);
 
+        // Remember whether the attempt must wait, so that its next claim may need no request.
         let mut reply = outcome?;
         let nonce = call.request.nonce();
         if conversation.waits() {
@@ -111,8 +113,9 @@ impl Attempts {
         })
     }
 
-    /// Returns whether the previous response or the watch shows that there is still a predecessor.
-    /// The previous response counts for only one claim.
+    /// Returns whether the previous response or the watch shows that there is still a predecessor,
+    /// which is an earlier key in the queue. This call uses up the previous response, so that it
+    /// counts for only one claim.
     fn can_skip_claim(&self, nonce: Nonce, ttl: Duration) -> bool {
         let was_blocked = self.leases.take_blocked(nonce);
         if was_blocked && self.watches.has_fired(nonce) != Some(true) {

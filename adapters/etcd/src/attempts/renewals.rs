@@ -1,3 +1,5 @@
+//! Renews many attempts together: a batch takes one stream of keep-alives and one read.
+
 use futures_util::future::join_all;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::etcd::{self as dialect, Conversation, DialectError, Operation, Step};
@@ -71,6 +73,7 @@ impl Attempts {
         });
         let mut in_flight: Vec<_> = begun.collect();
 
+        // Renew the etcd leases.
         let leases = in_flight.iter().filter_map(|renewal| {
             let Step::Send(Operation::KeepAlive { lease }) = renewal.step else { return None };
             Some(lease)
@@ -81,6 +84,7 @@ impl Attempts {
             &transport.keep_alive(&connection, &leases, deadline).await?,
         );
 
+        // Check that the attempts' keys still exist.
         let ranges = in_flight.iter().filter_map(|renewal| {
             let Step::Send(Operation::Range(range)) = renewal.step else { return None };
             Some(range)
@@ -88,6 +92,7 @@ impl Attempts {
         let ranges: Vec<_> = ranges.collect();
         distribute::<T>(&mut in_flight, &transport.read(&connection, &ranges, deadline).await?);
 
+        // Every renewal should have its outcome now.
         let end = |InFlight { pending, step, .. }| {
             let outcome = match step {
                 Step::Done(outcome) => outcome,

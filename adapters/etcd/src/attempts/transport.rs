@@ -1,3 +1,5 @@
+//! The interface between the attempts and the network, which the simulator replaces.
+
 use futures_util::future::BoxFuture;
 use tenure_dialects::etcd::{Answer, Bytes, DialectError, LeaseId, Operation, Range};
 use tenure_store::StoreError;

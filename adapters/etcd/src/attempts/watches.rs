@@ -1,3 +1,6 @@
+//! The watches that wake waiters. Each waiter watches its *predecessor*, the key that it waits for
+//! in the lock's queue, and need not poll while that watch can be trusted.
+
 use std::{
     collections::BTreeMap,
     fmt,
@@ -23,11 +26,11 @@ pub(super) struct Watches {
 
 struct Watch {
     task: Task,
-    /// Set before the waiter is woken.
+    /// Whether the watch has reported an event or ended. This is set before the waiter is woken.
     fired: Arc<AtomicBool>,
     is_broken: Box<dyn Fn() -> bool + Send>,
-    /// `None` until its key is known to have outlived the start of the watch. Otherwise no event
-    /// may come.
+    /// Tracks when the next poll is due. It is `None` until the watched key is known to have
+    /// existed after the watch started, because a key that was deleted earlier causes no event.
     check: Option<WatchCheck>,
 }
 

@@ -1,4 +1,9 @@
 //! Helpers that start servers and send requests to a store.
+//!
+//! The tests number their attempts to acquire. An attempt's number is the byte that fills its
+//! nonce, so `enqueue(1)` and `release(1)` belong to one attempt. Unless an attempt reuses an etcd
+//! lease, its lease ID comes from its nonce: attempt 1 has the lease `101010101010101` and the key
+//! `LOCK/101010101010101`.
 
 use std::{
     io::{Read as _, Write as _},
@@ -22,47 +27,47 @@ pub(crate) fn name(name: impl AsRef<[u8]>) -> LockName {
     LockName::new(name).unwrap()
 }
 
-pub(crate) const fn nonce(byte: u8) -> Nonce {
-    Nonce::from_bytes([byte; 16])
+pub(crate) const fn nonce(attempt: u8) -> Nonce {
+    Nonce::from_bytes([attempt; 16])
 }
 
-pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
+pub(crate) const fn enqueue(attempt: u8) -> RequestKind {
+    RequestKind::Enqueue { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn enqueue_for(byte: u8, term: Duration) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term }
+pub(crate) const fn enqueue_for(attempt: u8, term: Duration) -> RequestKind {
+    RequestKind::Enqueue { nonce: nonce(attempt), term }
 }
 
-pub(crate) const fn acquire(byte: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
+pub(crate) const fn acquire(attempt: u8) -> RequestKind {
+    RequestKind::Acquire { nonce: nonce(attempt), term: TTL, block: false }
 }
 
-pub(crate) const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TTL }
+pub(crate) const fn claim(attempt: u8) -> RequestKind {
+    RequestKind::Claim { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TTL }
+pub(crate) const fn renew(attempt: u8) -> RequestKind {
+    RequestKind::Renew { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn release(byte: u8) -> RequestKind {
-    RequestKind::Release { nonce: nonce(byte) }
+pub(crate) const fn release(attempt: u8) -> RequestKind {
+    RequestKind::Release { nonce: nonce(attempt) }
 }
 
-pub(crate) const fn watch(byte: u8) -> RequestKind {
-    RequestKind::Watch { nonce: nonce(byte) }
+pub(crate) const fn watch(attempt: u8) -> RequestKind {
+    RequestKind::Watch { nonce: nonce(attempt) }
 }
 
-pub(crate) const fn unwatch(byte: u8) -> RequestKind {
-    RequestKind::Unwatch { nonce: nonce(byte) }
+pub(crate) const fn unwatch(attempt: u8) -> RequestKind {
+    RequestKind::Unwatch { nonce: nonce(attempt) }
 }
 
 pub(crate) fn ignore_notices() -> Notices {
     Notices::new(|_| {})
 }
 
-/// Returns a `Notices` and the channel on which its hints arrive.
+/// Returns a `Notices` and the channel on which its wake-ups (`Input::Hint`) arrive.
 pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     let (sender, receiver) = unbounded_channel();
     let notices = Notices::new(move |input| {

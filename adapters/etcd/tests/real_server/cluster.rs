@@ -33,16 +33,20 @@ async fn store_fails_over_to_another_member() {
     let lock = name("nightly");
     let (token, _) = grant(send(&store, &lock, enqueue(1)).await);
 
+    // Kill each member in turn, and then freeze each in turn. The lease must survive.
     for server in &mut servers {
         server.kill();
         assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
         server.restart().unwrap();
     }
+
     for server in &servers {
         server.freeze();
         assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
         server.thaw();
     }
+
+    // Repeating the enqueue returns the original grant.
     let again = send_until_answered(&store, enqueue(1)).await;
     assert!(matches!(again, Reply::Granted { token: again, .. } if again == token), "{again:?}");
 }
@@ -53,6 +57,8 @@ async fn without_a_majority_nothing_is_granted() {
     let store = EtcdStore::connect(&address(&servers)).await.unwrap();
     let lock = name("nightly");
     grant(send(&store, &lock, enqueue(1)).await);
+
+    // With two of the three members dead, all requests and new connections fail.
     let [_, two, three] = &mut servers;
     two.kill();
     three.kill();
@@ -63,6 +69,8 @@ async fn without_a_majority_nothing_is_granted() {
     }
     let refused = EtcdStore::connect(&address(&servers)).await;
     assert!(matches!(refused, Err(ConnectError::Unreachable(_))), "{refused:?}");
+
+    // Once there is a majority again, the lease is still held.
     servers[1].restart().unwrap();
     assert_eq!(send_until_answered(&store, renew(1)).await, Reply::Renewed { term: TTL });
 }
@@ -73,7 +81,7 @@ async fn guarantees_depend_on_named_members() {
     let text = |store: &EtcdStore| store.guarantees().to_string();
 
     let all = EtcdStore::connect(&address(&servers)).await.unwrap();
-    // This version has a bug that can end leases early.
+    // The test server's version of etcd has a bug that can end leases early.
     assert_eq!(all.guarantees().failover, Failover::MayLose);
     assert!(text(&all).contains("stuck disk"), "{}", text(&all));
     assert!(!text(&all).contains("names 1 of 3"), "{}", text(&all));
@@ -82,7 +90,8 @@ async fn guarantees_depend_on_named_members() {
     assert!(text(&one).contains("the address names 1 of 3 members"), "{}", text(&one));
 
     servers[2].kill();
-    // It may have been the leader, and the others do not answer until they have elected a new one.
+    // The killed member may have been the leader, and the others do not answer until they have
+    // elected a new one.
     let two = loop {
         match EtcdStore::connect(&address(&servers)).await {
             Ok(store) => break store,
@@ -94,6 +103,7 @@ async fn guarantees_depend_on_named_members() {
     };
     assert!(text(&two).contains("did not report its status"), "{}", text(&two));
 
+    // An address that mixes two clusters is refused.
     let foreign = server();
     let address = format!("{},127.0.0.1:{}", address(&servers[..1]), foreign.port());
     let refused = EtcdStore::connect(&address).await;
@@ -105,12 +115,15 @@ async fn guarantees_depend_on_named_members() {
 async fn a_learner_takes_no_locks() {
     let server = server();
     let learner = etcd::start_learner(&server).unwrap();
-    let of_learner = format!("etcd://127.0.0.1:{}", learner.port());
-    let refused = EtcdStore::connect(&of_learner).await;
+    let learner_url = format!("etcd://127.0.0.1:{}", learner.port());
+
+    // A learner, which is a member without a vote, is refused on its own.
+    let refused = EtcdStore::connect(&learner_url).await;
     let Err(ConnectError::Unreachable(error)) = refused else { panic!("{refused:?}") };
     assert!(error.to_string().contains("is a learner"), "{error}");
 
-    let both = format!("{of_learner},127.0.0.1:{}", server.port());
+    // Together with a voter, it only causes a finding.
+    let both = format!("{learner_url},127.0.0.1:{}", server.port());
     let store = EtcdStore::connect(&both).await.unwrap();
     assert!(store.guarantees().to_string().contains("is a learner"), "{}", store.guarantees());
     grant(send(&store, &name("nightly"), enqueue(1)).await);
@@ -122,6 +135,8 @@ async fn a_member_of_another_cluster_that_was_down_at_connect_is_not_used() {
     servers[1].kill();
     let store = EtcdStore::connect(&address(&servers)).await.unwrap();
     assert!(store.scope().unwrap().starts_with("cluster "), "{:?}", store.scope());
+
+    // Leave only the server of the other cluster running. No request may succeed there.
     servers[1].restart().unwrap();
     servers[0].kill();
     for _ in 0..4 {

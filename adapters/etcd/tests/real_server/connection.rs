@@ -21,7 +21,9 @@ async fn reused_lease_saves_a_round_trip() {
     let store = EtcdStore::connect(&url(tap.port)).await.unwrap();
     let lock = name("nightly");
     let connections = tap.connections();
-    for (request, wanted) in [
+
+    // Each case is a request, and the number of gRPC requests that it takes.
+    for (request, expected) in [
         (enqueue(1), 2),
         (renew(1), 2),
         (release(1), 1),
@@ -37,12 +39,13 @@ async fn reused_lease_saves_a_round_trip() {
     ] {
         let before = tap.requests();
         send(&store, &lock, request).await.unwrap();
-        assert_eq!(tap.requests() - before, wanted, "{request:?}");
+        assert_eq!(tap.requests() - before, expected, "{request:?}");
     }
     assert_eq!(tap.connections(), connections);
 }
 
-/// A connection tolerates only a limited number of streams that are reset before their end.
+/// A connection tolerates only a limited number of HTTP/2 streams that are reset before their end,
+/// so renewals must end theirs normally.
 #[tokio::test]
 async fn renewals_reset_no_streams() {
     let server = server();
@@ -58,6 +61,8 @@ async fn renewals_reset_no_streams() {
 
 #[tokio::test]
 async fn renewals_are_batched_with_separate_replies() {
+    // The first `HELD` attempts acquire their locks. The others are renewed without having
+    // acquired.
     const HELD: u8 = 96;
     const ALL: u8 = HELD + 16;
     // If etcd rejects a transaction with so many reads, each renewal is sent alone.
@@ -69,9 +74,12 @@ async fn renewals_are_batched_with_separate_replies() {
         for (byte, lock) in (1..=HELD).zip(&locks) {
             grant(send(&store, lock, enqueue(byte)).await);
         }
+
+        // Attempt 7 loses its key, and attempt 9 its etcd lease.
         etcdctl(server.port(), &["del", "lock-7/707070707070707"]);
         etcdctl(server.port(), &["lease", "revoke", "909090909090909"]);
 
+        // Renew all attempts at once.
         let renewal = |(byte, lock)| Renewal { lock, nonce: nonce(byte), term: TTL };
         let renewals: Vec<_> = (1..).zip(&locks).map(renewal).collect();
         let before = tap.requests();
@@ -79,10 +87,11 @@ async fn renewals_are_batched_with_separate_replies() {
         let requests = u32::try_from(tap.requests() - before).unwrap();
         assert!(f64::from(requests) <= f64::from(ALL) * requests_per_lock, "{requests} requests");
         assert_eq!(replies.len(), renewals.len());
+
         for (byte, reply) in (1..).zip(replies) {
             let gone = byte == 7 || byte == 9 || byte > HELD;
-            let wanted = if gone { Reply::Gone } else { Reply::Renewed { term: TTL } };
-            assert_eq!(reply.unwrap(), wanted, "{byte}");
+            let expected = if gone { Reply::Gone } else { Reply::Renewed { term: TTL } };
+            assert_eq!(reply.unwrap(), expected, "{byte}");
         }
     }
 }
@@ -93,6 +102,8 @@ async fn request_to_stopped_server_is_not_sent_and_restart_recovers() {
     let store = store(&server).await;
     let lock = name("nightly");
     grant(send(&store, &lock, enqueue(1)).await);
+
+    // While the server is down, requests fail as not sent. After its restart, the lease is intact.
     server.kill();
     let_client_notice_disconnect().await;
     let timeout = Duration::from_secs(10);
@@ -101,6 +112,7 @@ async fn request_to_stopped_server_is_not_sent_and_restart_recovers() {
     server.restart().unwrap();
     assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
 
+    // Connecting to a stopped server fails, and the error names the server.
     let address = url(server.port());
     drop(server);
     let refused = EtcdStore::connect(&address).await;
@@ -131,6 +143,8 @@ async fn timeout_is_unknown_and_replaces_connection() {
     let lock = name("nightly");
     grant(send(&store, &lock, enqueue(1)).await);
     let before = proxy.connections();
+
+    // The proxy holds back the response, so the release times out.
     proxy.hold(true);
     let short_timeout = Duration::from_millis(200);
     assert_eq!(

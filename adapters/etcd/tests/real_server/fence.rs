@@ -20,8 +20,12 @@ async fn stale_write_is_rejected() {
     let server = server();
     let store = store(&server).await;
     let value = || etcdctl(server.port(), &["get", "--print-value-only", "total"]);
+
+    // A token may be used repeatedly.
     store.write(b"orders", token(33), b"total", b"1").await.unwrap();
     store.write(b"orders", token(33), b"total", b"2").await.unwrap();
+
+    // Once token 34 is installed, lower tokens are stale and change nothing.
     let fences = store.fences().unwrap();
     fences.install(b"orders", token(34)).await.unwrap();
     fences.install(b"orders", token(34)).await.unwrap();
@@ -29,6 +33,8 @@ async fn stale_write_is_rejected() {
     assert_eq!(stale(fences.install(b"orders", token(33)).await), (33, 34));
     assert_eq!(stale(fences.admit(b"orders", token(9)).await), (9, 34));
     assert_eq!(value(), "2\n");
+
+    // The installed token can write, until a higher one is admitted.
     store.write(b"orders", token(34), b"total", b"4").await.unwrap();
     assert_eq!(value(), "4\n");
     fences.admit(b"orders", Token::MAX).await.unwrap();
@@ -83,6 +89,7 @@ async fn a_transaction_is_applied_only_while_the_lock_is_held() {
     let key = String::from_utf8(key).unwrap();
     assert_eq!(key, "nightly/101010101010101");
 
+    // In `etcdctl txn`, `c(key)` is the key's create revision, which is the token.
     let write = |value: &str| {
         let txn = format!("c(\"{key}\") = \"{token}\"\n\nput total {value}\n\n\n");
         let script = format!(
@@ -92,6 +99,8 @@ async fn a_transaction_is_applied_only_while_the_lock_is_held() {
         stdout_of(std::process::Command::new("sh").args(["-c", &script]))
     };
     assert!(write("1").starts_with("SUCCESS"));
+
+    // After the release, the same transaction fails.
     send(&store, &lock, enqueue(2)).await.unwrap();
     send(&store, &lock, release(1)).await.unwrap();
     assert!(write("2").starts_with("FAILURE"));

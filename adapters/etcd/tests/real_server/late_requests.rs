@@ -1,4 +1,8 @@
-//! S47, for a driver that uses the JSON gateway and a machine with the default `Waiting::Poll`.
+//! Checks that nothing sent during an acquire can free a later grant of the same nonce, however
+//! late it arrives (S47).
+//!
+//! The tests act as a driver that uses etcd's JSON gateway, for a machine with the default
+//! `Waiting::Poll`.
 
 use std::{
     io::{Read as _, Write as _},
@@ -13,6 +17,7 @@ use tenure_servers::Server;
 
 use crate::asking::*;
 
+/// Sends one operation to the JSON gateway, and returns the body of the response.
 fn post(server: &Server, operation: &Operation<'_>) -> String {
     let path = gateway::path(operation);
     let body = gateway::body(operation).to_string();
@@ -56,7 +61,8 @@ fn is_put(operation: &Operation<'_>) -> bool {
     txn.success().any(|op| matches!(op, TxnOp::Put { .. }))
 }
 
-/// Gets the lock with the nonce of the `late` operations, and then lets them arrive.
+/// Acquires the lock with the nonce of the `late` operations. Then sends those again, and checks
+/// that the holder's key survives each.
 fn assert_harmless(server: &Server, request: RequestKind, late: &[Operation<'_>]) {
     grant(Ok(run(server, request)));
     for operation in late {
@@ -68,6 +74,8 @@ fn assert_harmless(server: &Server, request: RequestKind, late: &[Operation<'_>]
 #[test]
 fn a_busy_acquire_leaves_no_key_and_cannot_free_its_retry() {
     let server = server();
+
+    // A rival acquires the lock just before attempt 1 creates its key.
     let mut sent = Vec::new();
     let lost_race = drive(&server, acquire(1), |operation| {
         if is_put(&operation) {
@@ -86,6 +94,8 @@ fn a_busy_acquire_leaves_no_key_and_cannot_free_its_retry() {
 #[test]
 fn an_acquire_whose_predecessor_leaves_in_time_is_granted() {
     let server = server();
+
+    // A rival acquires the lock just before attempt 1 creates its key, and releases it just after.
     let mut has_put = false;
     let outcome = drive(&server, acquire(1), |operation| {
         if has_put {
@@ -104,7 +114,9 @@ fn an_acquire_whose_predecessor_leaves_in_time_is_granted() {
 #[test]
 fn a_refused_acquire_leaves_no_key_and_cannot_free_its_retry() {
     let server = server();
-    let overloaded = Answer::Error { code: 8, message: "etcdserver: too many requests" };
+    const RESOURCE_EXHAUSTED: u32 = 8;
+    let overloaded =
+        Answer::Error { code: RESOURCE_EXHAUSTED, message: "etcdserver: too many requests" };
     for request in [acquire(1), enqueue(1)] {
         let mut sent = Vec::new();
         let refused = drive(&server, request, |operation| {

@@ -12,19 +12,26 @@ async fn waiters_are_granted_in_order() {
     let server = server();
     let store = store(&server).await;
     let lock = name("nightly");
+
+    // Attempt 1 gets the lock, and attempts 2 and 3 wait.
     let (first, promise) = grant(send(&store, &lock, enqueue(1)).await);
     assert_eq!(promise, Promise::Term(TTL));
-    let enqueued = |byte| Ok(Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after: None });
+    let enqueued =
+        |attempt| Ok(Reply::Enqueued { nonce: nonce(attempt), term: TTL, retry_after: None });
     assert_eq!(send(&store, &lock, enqueue(2)).await, enqueued(2));
     assert_eq!(send(&store, &lock, enqueue(3)).await, enqueued(3));
     assert_eq!(send(&store, &lock, claim(2)).await, Ok(Reply::NotYet { retry_after: None }));
     assert_eq!(send(&store, &lock, renew(2)).await, Ok(Reply::Renewed { term: TTL }));
 
+    // After the release, only attempt 2 can claim it. `Promise::Place` means that its lease lasts
+    // as long as its queue entry.
     assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Released));
     assert_eq!(send(&store, &lock, claim(3)).await, Ok(Reply::NotYet { retry_after: None }));
     let (second, promise) = grant(send(&store, &lock, claim(2)).await);
     assert_eq!(promise, Promise::Place);
     assert!(second > first);
+
+    // The released attempt is gone.
     assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Gone));
     assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Gone));
     assert_eq!(send(&store, &lock, claim(1)).await, Ok(Reply::Gone));
@@ -58,6 +65,7 @@ async fn failed_try_leaves_no_key_or_lease() {
     let busy = Ok(Reply::Busy { retry_after: None, holder: Some(token) });
     assert_eq!(send(&store, &lock, acquire(2)).await, busy);
     assert_eq!(keys(&server, "nightly"), ["nightly/101010101010101"]);
+    // The output is a heading and the holder's lease.
     assert_eq!(etcdctl(server.port(), &["lease", "list"]).lines().count(), 2);
     assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Released));
     assert!(grant(send(&store, &lock, acquire(2)).await).0 > token);
@@ -72,6 +80,7 @@ async fn a_release_touches_no_other_holder() {
     assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Released));
     // This attempt reuses the first one's etcd lease.
     grant(send(&store, &lock, enqueue(2)).await);
+    // The output is a heading and that one lease.
     assert_eq!(etcdctl(server.port(), &["lease", "list"]).lines().count(), 2);
     for store in [&store, &self::store(&server).await] {
         assert_eq!(send(store, &lock, release(1)).await, Ok(Reply::Gone));
@@ -96,12 +105,18 @@ async fn promise_is_ttl_that_server_granted() {
     let store = store(&server).await;
     let lock = name("nightly");
     let minimum = Duration::from_secs(12);
+
+    // A TTL below the minimum is raised to it.
     let (_, promise) = grant(send(&store, &lock, enqueue_for(1, Duration::from_millis(300))).await);
     assert_eq!(promise, Promise::Term(minimum));
     assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: minimum }));
+
+    // A TTL is rounded up to whole seconds.
     let (_, promise) =
         grant(send(&store, &name("b"), enqueue_for(2, Duration::from_millis(12_001))).await);
     assert_eq!(promise, Promise::Term(Duration::from_secs(13)));
+
+    // A long TTL is granted, up to etcd's limit of 9,000,000,000 s.
     let year = Duration::from_secs(365 * 24 * 60 * 60);
     let (_, promise) = grant(send(&store, &name("c"), enqueue_for(3, year)).await);
     assert_eq!(promise, Promise::Term(year));
@@ -191,14 +206,14 @@ async fn names_may_be_any_bytes() {
     let names: [&[u8]; 8] =
         [b"\0", b"/", b"a", b"A", b"\xff\xfe/", "Ä/ä 🔒".as_bytes(), b"%2F", &long];
     let mut tokens: Vec<Token> = Vec::new();
-    for (byte, bytes) in (1..).zip(names) {
-        tokens.push(grant(send(&store, &name(bytes), enqueue(byte)).await).0);
+    for (attempt, bytes) in (1..).zip(names) {
+        tokens.push(grant(send(&store, &name(bytes), enqueue(attempt)).await).0);
     }
     assert!(tokens.is_sorted());
-    for (byte, bytes) in (1..).zip(names) {
+    for (attempt, bytes) in (1..).zip(names) {
         let renewed = Ok(Reply::Renewed { term: TTL });
-        assert_eq!(send(&store, &name(bytes), renew(byte)).await, renewed);
-        assert_eq!(send(&store, &name(bytes), release(byte)).await, Ok(Reply::Released));
+        assert_eq!(send(&store, &name(bytes), renew(attempt)).await, renewed);
+        assert_eq!(send(&store, &name(bytes), release(attempt)).await, Ok(Reply::Released));
     }
 }
 
@@ -208,8 +223,8 @@ async fn waiter_that_left_is_skipped() {
     let store = store(&server).await;
     let lock = name("nightly");
     grant(send(&store, &lock, enqueue(1)).await);
-    for byte in [2, 3] {
-        assert!(matches!(send(&store, &lock, enqueue(byte)).await, Ok(Reply::Enqueued { .. })));
+    for attempt in [2, 3] {
+        assert!(matches!(send(&store, &lock, enqueue(attempt)).await, Ok(Reply::Enqueued { .. })));
     }
 
     let (notices, mut hint_receiver) = hints();
@@ -236,10 +251,10 @@ async fn unwatch_stops_hints() {
     let lock = name("nightly");
     grant(send(&store, &lock, enqueue(1)).await);
     let mut receivers = Vec::new();
-    for byte in [2, 3] {
-        assert!(matches!(send(&store, &lock, enqueue(byte)).await, Ok(Reply::Enqueued { .. })));
+    for attempt in [2, 3] {
+        assert!(matches!(send(&store, &lock, enqueue(attempt)).await, Ok(Reply::Enqueued { .. })));
         let (notices, hint_receiver) = hints();
-        let watching = execute(&store, &lock, watch(byte), &notices, TTL).await;
+        let watching = execute(&store, &lock, watch(attempt), &notices, TTL).await;
         assert_eq!(watching.unwrap().reply, Reply::Watching);
         receivers.push(hint_receiver);
     }

@@ -16,7 +16,7 @@ use tokio::{
 
 use crate::{asking::*, tap::Tap};
 
-/// Starts `etcdctl lock NAME`, which waiter for the lock and then prints its key.
+/// Starts `etcdctl lock NAME`, which waits for the lock and then prints its key.
 fn etcdctl_lock(port: u16, name: &str) -> Child {
     let mut command = Command::from(etcd::etcdctl(port));
     command.args(["lock", name]).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap()
@@ -47,6 +47,7 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
     let store = store(&server).await;
     let lock = Lock::new(store.clone(), "deploy/site").unwrap();
 
+    // etcdctl holds the lock, so Tenure finds it busy.
     let mut first = etcdctl_lock(server.port(), "deploy/site");
     let key = until_acquired(&mut first).await;
     assert!(key.starts_with("deploy/site/"), "{key}");
@@ -59,6 +60,7 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
     // The failed attempt's key is removed in the background.
     until_queued(&server, "deploy/site", 1).await;
 
+    // Tenure joins the queue, and another etcdctl joins behind it.
     let second = tokio::spawn({
         let lock = lock.clone();
         async move { lock.acquire().await.unwrap() }
@@ -67,6 +69,7 @@ async fn etcdctl_and_tenure_wait_in_one_queue() {
     let mut third = etcdctl_lock(server.port(), "deploy/site");
     until_queued(&server, "deploy/site", 3).await;
 
+    // They get the lock in that order.
     interrupt(&first);
     let second = second.await.unwrap();
     assert!(second.token() > first_token);
@@ -98,11 +101,13 @@ async fn contended_acquire_takes_six_requests_and_reuses_key() {
     }
     assert_eq!(used_keys, vec![used_keys[0].clone(); 3]);
 
+    // Count the requests of an acquire that has to wait.
     let before = tap.requests();
     let started = Instant::now();
     let held = first.acquire().await.unwrap();
     let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
-    // A release that overtakes the fifth request costs another one.
+    // Wait until all requests before the claim are answered. A release that overtakes the fifth
+    // would cost another request.
     while tap.requests() < before + 5 || !tap.latest_is_answered() {
         sleep(Duration::from_millis(1)).await;
     }
@@ -126,6 +131,7 @@ async fn a_waiter_with_a_watch_stops_polling() {
     let waiter = tokio::spawn(async move { next.acquire().await.unwrap() });
     until_queued(&server, "deploy", 2).await;
 
+    // Wait for a span of 50 poll intervals without any request.
     let mut quiet = false;
     for _ in 0..60 {
         let before = tap.requests();

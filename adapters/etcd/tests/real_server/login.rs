@@ -38,6 +38,7 @@ fn address(server: &Server, login: &str) -> String {
 #[tokio::test]
 async fn login_errors_are_explained() {
     let server = server_with_users(&[]);
+    // This listener closes every connection at once, like a member that is down.
     let closing = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let down = closing.local_addr().unwrap().port();
     tokio::spawn(async move { while closing.accept().await.is_ok() {} });
@@ -59,6 +60,7 @@ async fn login_errors_are_explained() {
         );
     }
 
+    // A login in the URL is an error if the server has no authentication.
     let open = etcd::start(&[]).unwrap();
     let refused = EtcdStore::connect(&address(&open, "app:hunter2")).await;
     let Err(ConnectError::Unreachable(error)) = refused else { panic!("{refused:?}") };
@@ -99,6 +101,8 @@ async fn missing_permission_is_reported_and_leaves_no_key() {
     assert!(error.to_string().contains("readwrite on the prefix \"NAME/\""), "{error}");
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("PermissionDenied")));
     assert!(error.to_string().contains("etcdserver: permission denied"), "{error}");
+
+    // The denied enqueue left no key, and other requests are denied too.
     let as_root = ["--user", "root:hunter1", "get", "--prefix", "other/"];
     assert_eq!(stdout_of(etcd::etcdctl(server.port()).args(as_root)), "");
     assert_eq!(send(&store, &lock, release(1)).await, Err(REFUSED));
@@ -122,6 +126,8 @@ async fn expired_auth_token_is_replaced() {
     root(&["user", "add", "another:hunter3"]);
     assert_eq!(send(&store, &lock, renew(1)).await, Ok(Reply::Renewed { term: TTL }));
     assert_eq!(send(&store, &lock, release(1)).await, Ok(Reply::Released));
+
+    // Let the auth token expire.
     tokio::time::sleep(TOKEN_EXPIRY).await;
     grant(send(&store, &lock, enqueue(2)).await);
     assert_eq!(send(&store, &lock, release(2)).await, Ok(Reply::Released));
@@ -138,7 +144,8 @@ async fn login_continues_after_request_times_out() {
     let before = proxy.connections();
     proxy.hold(true);
     let short_timeout = Duration::from_millis(100);
-    // The first timeout drops the connection, and the next request opens another.
+    // Send until a request fails as not sent. The first timeout drops the connection, and the next
+    // request opens another, whose login is held back.
     while send_with_timeout(&store, &lock, enqueue(1), short_timeout).await != Err(Failure::NotSent)
     {
     }

@@ -35,12 +35,14 @@ async fn full_database_is_reported() {
     grant(send(&store, &held, enqueue(1)).await);
     assert!(matches!(send(&store, &held, enqueue(2)).await, Ok(Reply::Enqueued { .. })));
 
-    let full = |_| {
+    // Write until the database exceeds its quota.
+    let put_fails = |_| {
         let mut put = etcd::etcdctl(server.port());
         !put.args(["put", "a", &"x".repeat(20_000)]).output().unwrap().status.success()
     };
-    assert!((0..100).any(full));
+    assert!((0..100).any(put_fails));
 
+    // A new store reports the alarm, and a new acquire is refused.
     let found = self::store(&server).await.guarantees().to_string();
     assert!(found.contains("alarm NOSPACE"), "{found}");
     let error =
@@ -50,8 +52,8 @@ async fn full_database_is_reported() {
     assert_eq!(error.kind(), tenure_store::ErrorKind::Overloaded);
 
     // Holders and waiters can still renew. Some versions (3.5.1) refuse a release.
-    for byte in [1, 2] {
-        assert_eq!(send(&store, &held, renew(byte)).await, Ok(Reply::Renewed { term: TTL }));
+    for attempt in [1, 2] {
+        assert_eq!(send(&store, &held, renew(attempt)).await, Ok(Reply::Renewed { term: TTL }));
     }
     let released = send(&store, &held, release(1)).await;
     assert!(matches!(released, Ok(Reply::Released) | Err(REFUSED_FOR_NOW)), "{released:?}");

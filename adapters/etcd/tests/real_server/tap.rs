@@ -73,6 +73,7 @@ impl Tap {
     }
 }
 
+/// Relays one connection frame by frame, and updates `counts`.
 async fn forward(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> std::io::Result<()> {
     let server = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port)).await?;
     client.set_nodelay(true)?;
@@ -85,6 +86,7 @@ async fn forward(client: TcpStream, server_port: u16, counts: Arc<Counts>) -> st
         while let Ok((frame, stream)) = read_frame(&mut from_server).await {
             to_client.write_all(&frame).await?;
             if frame[TYPE_OFFSET] == HEADERS {
+                // Mark the latest request as answered, unless this response is for an earlier one.
                 let order = Ordering::SeqCst;
                 let _earlier_request = shared.unanswered.compare_exchange(stream, 0, order, order);
             }

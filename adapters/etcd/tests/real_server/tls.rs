@@ -10,6 +10,7 @@ use tenure_store::{ConnectError, ErrorKind};
 
 use crate::asking::*;
 
+/// Writes `{name}.pem` and `{name}.key`: a certificate for `host`, with the common name `name`.
 fn sign(folder: &Path, name: &str, host: &str, issuer: &Issuer<'_, KeyPair>) {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new([host.to_owned()]).unwrap();
@@ -42,6 +43,7 @@ async fn mutual_tls_authenticates_client_and_explains_errors() {
     let cert = file("client.pem");
     let key = file("client.key");
 
+    // With all three files, locking works.
     let full_url = format!("etcds://{host}?cacert={ca}&cert={cert}&key={key}");
     let store = EtcdStore::connect(&full_url).await.unwrap();
     let lock = name("nightly");
@@ -68,6 +70,7 @@ async fn mutual_tls_authenticates_client_and_explains_errors() {
     grant(send(&store, &name("jobs/nightly"), enqueue(2)).await);
     assert_eq!(send(&store, &name("others"), enqueue(3)).await, Err(REFUSED));
 
+    // A missing CA, a missing client certificate and the wrong scheme each get their own advice.
     for (url, kind, remedy) in [
         (format!("etcds://{host}?cert={cert}&key={key}"), ErrorKind::Tls, "cacert=FILE"),
         (format!("etcds://{host}?cacert={ca}"), ErrorKind::Tls, "client certificate"),
@@ -79,6 +82,7 @@ async fn mutual_tls_authenticates_client_and_explains_errors() {
         assert!(error.to_string().contains(remedy), "{url}: {error}");
     }
 
+    // A malformed CA file is an invalid address.
     let garbage = file("garbage");
     fs::write(&garbage, "-----BEGIN CERTIFICATE-----").unwrap();
     let refused = EtcdStore::connect(&format!("etcds://{host}?cacert={garbage}")).await;

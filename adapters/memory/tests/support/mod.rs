@@ -43,6 +43,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
+    /// Returns a client whose nonce is filled with `number`.
     pub(crate) fn new(store: &MemoryStore, number: u8) -> Self {
         let nonce = Nonce::from_bytes([number; 16]);
         Self { store: store.clone(), nonce, received: Arc::default() }
@@ -110,6 +111,7 @@ impl Client {
 
 pub(crate) type PendingReply = Pin<Box<dyn Future<Output = Result<Reply, StoreError>>>>;
 
+/// Polls a request once, and returns its result if it has completed.
 pub(crate) fn poll(pending: &mut PendingReply) -> Option<Result<Reply, StoreError>> {
     match pending.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(reply) => Some(reply),

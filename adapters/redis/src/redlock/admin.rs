@@ -1,3 +1,5 @@
+//! The admin requests of a RedLock, which combine the answers of its servers.
+
 use std::future;
 
 use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
@@ -13,7 +15,8 @@ use super::{
 use crate::scan::invalid_cursor;
 
 impl Admin for Redlock {
-    /// Succeeds once a majority has answered, because every status asks one of those.
+    /// Succeeds once a majority has stored the record, because every status asks at least one of
+    /// those servers.
     fn record_holder<'a>(
         &'a self,
         lock: &'a LockName,
@@ -93,6 +96,7 @@ impl Shared {
             .ok_or_else(invalid_cursor)?;
         let node = self.nodes.get(usize::from(index)).ok_or_else(invalid_cursor)?;
 
+        // `spare` is how many servers may fail without losing the majority.
         let spare = self.nodes.len() - majority(self.nodes.len());
         let (names, position) = match node.scan(prefix, position).await {
             Ok(page) => page,

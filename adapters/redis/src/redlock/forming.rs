@@ -2,6 +2,9 @@
 //!
 //! Forming takes two steps. First every server is marked with a random node ID. Then each marked
 //! server is allowed to vote in the quorum that those IDs identify.
+//!
+//! A server's *membership* (`standing` in its report) is `Vacant` before the first step, `Forming`
+//! between the steps, and `Seated` once it votes.
 
 use std::collections::HashSet;
 
@@ -80,7 +83,7 @@ pub(super) const fn majority(nodes: usize) -> usize {
     nodes / 2 + 1
 }
 
-/// Returns the error for a server that is named twice, and so would have two votes (S25).
+/// Returns the error for a server that is named twice, which would give it two votes (S25).
 pub(super) fn named_twice() -> ConnectError {
     let text = "two of the addresses lead to the same server: name each server once";
     ConnectError::Invalid(text.into())

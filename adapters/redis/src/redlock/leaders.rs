@@ -1,3 +1,5 @@
+//! The value that an elected leader publishes on a RedLock.
+
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_core::Leader;
 use tenure_store::{LeaderFuture, LeaderRecord, Leaders, LockName, Proclaiming, StoreError};
@@ -28,7 +30,8 @@ impl Leaders for Redlock {
 }
 
 impl Shared {
-    /// Sends the value to all servers. Returns whether a majority accepted it or rejected it.
+    /// Sends the value to all servers. Returns `true` once a majority has accepted it, and `false`
+    /// once a majority has rejected it.
     async fn publish(
         &self,
         lock: &LockName,
@@ -56,6 +59,7 @@ impl Shared {
         Err(failed.unwrap_or_else(StoreError::deposed))
     }
 
+    /// Returns the newest value among a majority of the servers.
     async fn look(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
         let majority = majority(self.nodes.len());
         let mut records = self.read_until(lock, |records| records.len() == majority).await?;

@@ -1,3 +1,5 @@
+//! RedLock: locks that are held on a majority of independent Redis servers.
+
 mod admin;
 mod forming;
 mod leaders;

@@ -87,7 +87,7 @@ impl Node {
         Ok((guarantees, connection.report.field("run_id").map(str::to_owned)))
     }
 
-    /// Reads the server's membership.
+    /// Reads the server's membership report, which the dialect calls a *census*.
     pub(super) async fn census(&self, time_left: Duration) -> Result<NodeReport, StoreError> {
         conversation::run_within(&*self.server, &self.keys, quorum::census(), time_left).await
     }

@@ -36,8 +36,8 @@ pub struct Redlock(pub(super) Arc<Shared>);
 
 pub(super) struct Shared {
     pub(super) nodes: Vec<Node>,
-    /// Each server's node ID. It is `None` until it has been read, and after the server rejected
-    /// it.
+    /// Each server's node ID. It is `None` until it has been read, and after the server has
+    /// rejected it.
     ids: Mutex<Vec<Option<Nonce>>>,
     quorum: Nonce,
     guarantees: Guarantees,
@@ -146,6 +146,7 @@ impl Redlock {
             if done { Ok(()) } else { Err(ConnectError::Unsafe(text)) }
         };
 
+        // Remove the server's vote, if it has one. `Vacant` means that it has no membership.
         self.0.forget(index);
         match node.census(timeouts::DEFAULT).await.map_err(ConnectError::Unreachable)?.standing {
             Membership::Vacant => {}

@@ -1,4 +1,7 @@
 //! Helpers that build requests and send them to a store.
+//!
+//! The tests number their attempts to acquire. An attempt's number is the byte that fills its
+//! nonce, so `acquire(1)` and `release(1)` belong to one attempt, and `acquire(2)` is a rival's.
 
 use std::time::Duration;
 
@@ -20,44 +23,45 @@ pub(crate) fn name(name: impl AsRef<[u8]>) -> LockName {
     LockName::new(name).unwrap()
 }
 
-pub(crate) const fn nonce(byte: u8) -> Nonce {
-    Nonce::from_bytes([byte; 16])
+pub(crate) const fn nonce(attempt: u8) -> Nonce {
+    Nonce::from_bytes([attempt; 16])
 }
 
-pub(crate) const fn acquire(byte: u8) -> RequestKind {
-    RequestKind::Acquire { nonce: nonce(byte), term: TTL, block: false }
+pub(crate) const fn acquire(attempt: u8) -> RequestKind {
+    RequestKind::Acquire { nonce: nonce(attempt), term: TTL, block: false }
 }
 
-pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TTL }
+pub(crate) const fn renew(attempt: u8) -> RequestKind {
+    RequestKind::Renew { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn release(byte: u8) -> RequestKind {
-    RequestKind::Release { nonce: nonce(byte) }
+pub(crate) const fn release(attempt: u8) -> RequestKind {
+    RequestKind::Release { nonce: nonce(attempt) }
 }
 
-pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
+pub(crate) const fn enqueue(attempt: u8) -> RequestKind {
+    RequestKind::Enqueue { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn watch(byte: u8) -> RequestKind {
-    RequestKind::Watch { nonce: nonce(byte) }
+pub(crate) const fn watch(attempt: u8) -> RequestKind {
+    RequestKind::Watch { nonce: nonce(attempt) }
 }
 
-pub(crate) const fn unwatch(byte: u8) -> RequestKind {
-    RequestKind::Unwatch { nonce: nonce(byte) }
+pub(crate) const fn unwatch(attempt: u8) -> RequestKind {
+    RequestKind::Unwatch { nonce: nonce(attempt) }
 }
 
-pub(crate) fn granted(byte: u8, token: u64) -> Reply {
+/// Returns the reply that grants the lock to `attempt`, with `token` and for the whole [`TTL`].
+pub(crate) fn granted(attempt: u8, token: u64) -> Reply {
     let token = Token::new(token).unwrap();
-    Reply::Granted { nonce: nonce(byte), token, promise: Promise::Term(TTL) }
+    Reply::Granted { nonce: nonce(attempt), token, promise: Promise::Term(TTL) }
 }
 
 pub(crate) fn ignore_notices() -> Notices {
     Notices::new(|_| {})
 }
 
-/// Returns a `Notices` and the channel on which its hints arrive.
+/// Returns a `Notices` and the channel on which its wake-ups (`Input::Hint`) arrive.
 pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     let (sender, receiver) = unbounded_channel();
     let notices = Notices::new(move |input| {
@@ -68,7 +72,7 @@ pub(crate) fn hints() -> (Notices, UnboundedReceiver<()>) {
     (notices, receiver)
 }
 
-/// Waits for the next hint, and panics if none arrives.
+/// Waits for the next wake-up, and panics if none arrives.
 pub(crate) async fn next_hint(hints: &mut UnboundedReceiver<()>) {
     let hint = tokio::time::timeout(Duration::from_secs(20), hints.recv()).await;
     hint.expect("a hint must come").unwrap();
@@ -95,9 +99,11 @@ pub(crate) async fn send_with_notices(
 
 /// Acquires and releases a free lock, and returns the token.
 pub(crate) async fn next_token(store: &RedisStore, lock: &LockName) -> u64 {
-    let reply = send(store, lock, acquire(200)).await.unwrap();
+    const ATTEMPT: u8 = 200;
+
+    let reply = send(store, lock, acquire(ATTEMPT)).await.unwrap();
     let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-    assert_eq!(send(store, lock, release(200)).await.unwrap(), Reply::Released);
+    assert_eq!(send(store, lock, release(ATTEMPT)).await.unwrap(), Reply::Released);
     token.get()
 }
 

@@ -1,4 +1,5 @@
-//! Acquires and releases that are ready at the same time.
+//! Acquires and releases that are ready at the same time, which the store sends as one *batch*: a
+//! single script call.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,8 +11,10 @@ use tenure_store::{LockName, StoreError};
 
 use crate::{asking::*, renewals::script_count, support::Server};
 
+/// The number of locks that a test requests together.
 const COUNT: usize = 20;
 
+/// Returns a lock name that contains awkward bytes: a hash tag, a comma and a NUL.
 fn lock(number: usize) -> LockName {
     name(format!("lock:{{{number}}},\0"))
 }
@@ -21,6 +24,7 @@ async fn send_each(store: &RedisStore, request: RequestKind) -> Vec<Result<Reply
     join_all((0..COUNT).map(async |number| send(store, &lock(number), request).await)).await
 }
 
+/// Like [`send_each`], but every request must succeed.
 async fn send_all(store: &RedisStore, request: RequestKind) -> Vec<Reply> {
     send_each(store, request).await.into_iter().map(Result::unwrap).collect()
 }
@@ -40,6 +44,7 @@ async fn a_batch_does_what_single_requests_do() {
         let store = connect(server.url() + options).await;
         let other = connect(server.url() + options).await;
 
+        // Every lock gets its own token, and a later grant gets a higher one.
         let before = script_count(&server).await;
         let grants = send_all(&store, acquire(1)).await;
         assert_eq!(
@@ -53,12 +58,15 @@ async fn a_batch_does_what_single_requests_do() {
         assert_eq!(last - tokens.first().unwrap() >= COUNT as u64, options.contains("clock"));
         assert!(next_token(&other, &name("another")).await > last);
 
+        // A repeated acquire returns the same grant, in a batch or alone. A rival finds all locks
+        // busy.
         assert_eq!(send_all(&store, acquire(1)).await, grants, "a repeat");
         assert_eq!(send(&other, &lock(7), acquire(1)).await.unwrap(), grants[7]);
         assert!(
             send_all(&store, acquire(2)).await.iter().all(|it| matches!(it, Reply::Busy { .. }))
         );
 
+        // Only the holder can release the locks, and its release wakes a watcher.
         let (notices, mut hints) = hints();
         send_with_notices(&other, &lock(7), watch(2), &notices).await;
         assert_eq!(send_all(&store, release(2)).await, [Reply::Gone; COUNT]);

@@ -8,6 +8,7 @@ use crate::{asking::*, support::Server};
 
 const COUNTER: &str = "__tenure:1:token";
 
+/// Returns the server's time, in microseconds since the Unix epoch.
 async fn micros(server: &Server) -> u64 {
     let (seconds, micros) = server.raw::<(u64, u64)>(&["TIME"]).await;
     seconds * 1_000_000 + micros
@@ -18,11 +19,15 @@ async fn tokens_keep_increasing_after_a_flush_and_a_restart() {
     let mut server = Server::start(&[]);
     let url = format!("{}?tokens=clock", server.url());
     let lock = name("nightly");
+
+    // The token is the server's time, and is also stored in the counter.
     let before = micros(&server).await;
     let store = connect(&url).await;
     let first = next_token(&store, &lock).await;
     assert!((before..=micros(&server).await).contains(&first), "{first}");
     assert_eq!(server.raw::<u64>(&["GET", COUNTER]).await, first);
+
+    // Lose the counter twice: by a flush, and by a restart without persistence.
     run(&server, "FLUSHALL").await;
     let second = next_token(&store, &lock).await;
     server.restart();
@@ -39,6 +44,9 @@ async fn tokens_keep_increasing_after_a_flush_and_a_restart() {
 async fn a_counter_ahead_of_the_clock_is_incremented_exactly() {
     let server = Server::start(&[]);
     let store = connect(format!("{}?tokens=clock", server.url())).await;
+
+    // The counters are an hour ahead of the clock, at the limit of Lua's exact integers, and one
+    // below the highest token.
     for counter in [micros(&server).await + 3_600_000_000, 1 << 53, (1 << 63) - 2] {
         run(&server, &format!("SET {COUNTER} {counter}")).await;
         assert_eq!(next_token(&store, &name("nightly")).await, counter + 1);
@@ -73,6 +81,8 @@ async fn a_queue_takes_every_token_from_the_clock() {
         let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
         token.get()
     };
+
+    // Delete the counter before the hand-off, so that only the clock can give a higher token.
     let before = micros(&server).await;
     let first = token(enqueue(1)).await;
     send(&store, &lock, enqueue(2)).await.unwrap();
@@ -86,11 +96,14 @@ async fn a_queue_takes_every_token_from_the_clock() {
 async fn clock_tokens_are_refused_where_they_cannot_work() {
     let server = Server::start(&[]);
     let url = format!("{}?tokens=clock", server.url());
+
+    // RedLock does not support the option.
     let error = Redlock::connect([&url]).await.unwrap_err();
     assert!(
         error.kind() == ErrorKind::InvalidAddress && error.to_string().contains("tokens=clock")
     );
 
+    // A user who may not run `TIME` can neither connect nor acquire.
     let store = connect(&url).await;
     let lock = name("nightly");
     run(&server, "ACL SETUSER default -time").await;

@@ -32,7 +32,7 @@ fn lock_of(node: usize) -> LockName {
     (0..).map(|number| name(format!("lock:{number}"))).find(|lock| home(lock) == node).unwrap()
 }
 
-/// Starts a replica, and waits until all nodes know it.
+/// Starts a replica of `nodes[primary]`, and waits until all nodes know it.
 async fn known_replica(nodes: &[Server], primary: usize) -> Server {
     let replica = Server(redis_cluster::start_replica(&nodes[primary]).unwrap());
     until_all_list(nodes, replica.port()).await;
@@ -70,6 +70,7 @@ async fn one_seed_node_reaches_locks_on_all_nodes() {
     let findings = &store.guarantees().findings;
     assert!(findings.iter().any(|finding| finding.text.contains("cluster")), "{findings:?}");
 
+    // Use locks with and without hash tags, and note which counter each node should be left with.
     let locks = ["a", "b", "c", "{x}y", "{}", "a{b", "}{c}", "{{d}}", "e"].map(name);
     let mut keys = BTreeMap::<usize, BTreeSet<String>>::new();
     for lock in &locks {
@@ -80,6 +81,7 @@ async fn one_seed_node_reaches_locks_on_all_nodes() {
         let counter = String::from_utf8(counter.as_bytes().to_vec()).unwrap();
         keys.entry(home(lock)).or_default().insert(counter);
     }
+
     assert_eq!(keys.len(), nodes.len(), "the names must cover all nodes");
     for (node, keys) in keys {
         assert_eq!(nodes[node].raw::<BTreeSet<String>>(&["KEYS", "*"]).await, keys);
@@ -105,11 +107,11 @@ async fn release_wakes_watcher_on_another_node() {
     let waiter = nodes[0].store().await;
     let holder = nodes[1].store().await;
     let (notices, mut hints) = hints();
-    for (byte, lock) in [(1, lock_of(0)), (2, lock_of(1)), (3, lock_of(2))] {
+    for (attempt, lock) in [(1, lock_of(0)), (2, lock_of(1)), (3, lock_of(2))] {
         let call = Call { lock: &lock, request: watch(9), time_left: Some(TTL), notices: &notices };
         waiter.execute(call).await.unwrap();
-        send(&holder, &lock, acquire(byte)).await.unwrap();
-        assert_eq!(send(&holder, &lock, release(byte)).await.unwrap(), Reply::Released);
+        send(&holder, &lock, acquire(attempt)).await.unwrap();
+        assert_eq!(send(&holder, &lock, release(attempt)).await.unwrap(), Reply::Released);
         next_hint(&mut hints).await;
         send(&waiter, &lock, unwatch(9)).await.unwrap();
     }
@@ -117,6 +119,7 @@ async fn release_wakes_watcher_on_another_node() {
 
 #[tokio::test]
 async fn cluster_reports_weakest_guarantees() {
+    // Only the first node syncs every write, so the findings must name the other two.
     let nodes = three_nodes();
     for setting in [["appendonly", "yes"], ["appendfsync", "always"]] {
         nodes[0].raw::<()>(&[&["CONFIG", "SET"][..], &setting].concat()).await;
@@ -129,6 +132,7 @@ async fn cluster_reports_weakest_guarantees() {
         assert!(findings.iter().any(|finding| named(&finding.text)), "{findings:?}");
     }
 
+    // One node that evicts keys makes the whole cluster unsafe.
     nodes[2].raw::<()>(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).await;
     let Err(ConnectError::Unsafe(text)) = RedisStore::connect(&nodes[0].url()).await else {
         panic!("eviction was accepted");
@@ -147,6 +151,7 @@ async fn waiter_resubscribes_after_subscription_is_killed() {
     let call = Call { lock: &lock, request: watch(2), time_left: Some(TTL), notices: &notices };
     waiter.execute(call).await.unwrap();
 
+    // Kill the subscription, and poll until the wake-up channel has a subscriber again.
     nodes[0].raw::<()>(&["CLIENT", "KILL", "TYPE", "PUBSUB"]).await;
     until("the waiter is subscribed", async || {
         send(&waiter, &lock, acquire(2)).await.unwrap();

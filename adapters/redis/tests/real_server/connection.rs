@@ -15,10 +15,11 @@ async fn acquire_renew_and_release_are_one_round_trip_each() {
     let proxy = server.proxy().await;
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let lock = name("nightly");
-    for (request, wanted) in [(acquire(1), 1), (acquire(2), 1), (renew(1), 1), (release(1), 1)] {
+    for (request, round_trips) in [(acquire(1), 1), (acquire(2), 1), (renew(1), 1), (release(1), 1)]
+    {
         let before = proxy.round_trips();
         send(&store, &lock, request).await.unwrap();
-        assert_eq!(proxy.round_trips() - before, wanted, "{request:?}");
+        assert_eq!(proxy.round_trips() - before, round_trips, "{request:?}");
     }
 
     server.raw::<()>(&["SCRIPT", "FLUSH"]).await;
@@ -67,6 +68,7 @@ async fn store_waits_for_reply_until_request_timeout() {
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let lock = name("nightly");
 
+    // Send a request to a frozen server, and wait until the proxy has seen it.
     server.freeze();
     let mut request = std::pin::pin!(send(&store, &lock, acquire(1)));
     tokio::select! {
@@ -74,6 +76,7 @@ async fn store_waits_for_reply_until_request_timeout() {
         () = proxy.heard() => {}
     }
 
+    // Ten seconds later, which is within the timeout, the store is still waiting.
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(10)).await;
     tokio::select! {
@@ -93,6 +96,7 @@ async fn server_death_during_request_is_unknown() {
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let lock = name("nightly");
 
+    // Kill the server after the request was sent, but before it is answered.
     server.freeze();
     let request = async { send(&store, &lock, acquire(1)).await };
     let killed = async {
@@ -112,16 +116,20 @@ async fn dropped_requests_keep_connection() {
     let proxy = server.proxy().await;
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let lock = name("nightly");
-    for byte in 1..=50 {
-        let request = send(&store, &lock, acquire(byte));
+
+    // Drop requests after their first poll.
+    for attempt in 1..=50 {
+        let request = send(&store, &lock, acquire(attempt));
         tokio::select! {
             biased;
             _ = request => panic!("answered at the first poll"),
             () = std::future::ready(()) => {}
         }
     }
-    for byte in 1..=50 {
-        let request = send(&store, &lock, acquire(byte));
+
+    // Drop requests as soon as the proxy sees one.
+    for attempt in 1..=50 {
+        let request = send(&store, &lock, acquire(attempt));
         tokio::select! {
             _ = request => {}
             () = proxy.heard() => {}
@@ -144,12 +152,16 @@ async fn connection_that_misses_a_reply_is_replaced() {
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let lock = name("nightly");
     send(&store, &lock, acquire(1)).await.unwrap();
+
+    // The proxy now discards all requests, so the renewal times out.
     proxy.swallow(true);
     let answer = send_with_timeout(&store, &lock, renew(1), Duration::from_millis(100)).await;
     assert_eq!(answer.unwrap_err().failure(), UNKNOWN);
     // There is no connection now, and none can be made, so no request is sent.
     let answer = send_with_timeout(&store, &lock, renew(1), Duration::from_millis(500)).await;
     assert_eq!(answer.unwrap_err().failure(), NOT_SENT);
+
+    // Once requests get through again, a new connection serves the request.
     proxy.swallow(false);
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
 }
@@ -163,9 +175,9 @@ async fn concurrent_requests_share_one_reconnect() {
     let _ = send(&store, &name("0"), acquire(1)).await;
     server.restart();
     let before = proxy.connections();
-    let requests = (1..=20_u8).map(|byte| {
+    let requests = (1..=20_u8).map(|attempt| {
         let store = store.clone();
-        tokio::spawn(async move { send(&store, &name([byte]), acquire(byte)).await })
+        tokio::spawn(async move { send(&store, &name([attempt]), acquire(attempt)).await })
     });
     for answer in requests.collect::<Vec<_>>() {
         assert!(matches!(answer.await.unwrap(), Ok(Reply::Granted { .. })));

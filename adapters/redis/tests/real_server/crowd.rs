@@ -25,7 +25,7 @@ use crate::{
 
 const CLIENTS: usize = 20;
 const WAITERS_PER_CLIENT: usize = 25;
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A critical section that checks mutual exclusion and token order, and counts its visits.
 #[derive(Default)]
@@ -53,6 +53,7 @@ impl CriticalSection {
     }
 }
 
+/// Returns the lock "room" on a new client with a fair queue.
 async fn lock(server: &Server) -> Lock {
     let store = RedisStore::connect(&format!("{}?queue=fair", server.url())).await.unwrap();
     Lock::builder(store, "room").ttl(Duration::from_secs(12)).build().unwrap()
@@ -76,6 +77,8 @@ async fn until_no_keys_are_left(server: &Server) {
 async fn hand_off_cost_is_independent_of_queue_length() {
     let server = Server::start(&[]);
     let room = Arc::<CriticalSection>::default();
+
+    // Hold the lock until all waiters have joined the queue.
     let first = lock(&server).await.acquire().await.unwrap();
     let mut visits = Vec::new();
     for _ in 0..CLIENTS {
@@ -84,20 +87,21 @@ async fn hand_off_cost_is_independent_of_queue_length() {
             (0..WAITERS_PER_CLIENT).map(|_| tokio::spawn(Arc::clone(&room).visit(lock.clone()))),
         );
     }
-    let crowd = visits.len();
-    until("all wait", async || waiting(&server).await == crowd).await;
+    let waiter_count = visits.len();
+    until("all wait", async || waiting(&server).await == waiter_count).await;
 
+    // Release it, and count the requests until every waiter has had the lock.
     let before = script_count(&server).await;
     let started = Instant::now();
     first.release().await;
-    timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
-    assert_eq!(room.visits(), crowd as u64);
+    timeout(TIMEOUT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
+    assert_eq!(room.visits(), waiter_count as u64);
 
     // Each waiter sends one claim and one release. It also renews every 4 s, and polls every 2.5 s,
     // or every 250 ms near the front of the queue.
     let seconds = started.elapsed().as_secs() + 1;
     let requests = script_count(&server).await - before;
-    let limit = crowd as u64 * (2 + seconds) + seconds * 20;
+    let limit = waiter_count as u64 * (2 + seconds) + seconds * 20;
     assert!(requests <= limit, "{requests} in {seconds} s");
     until_no_keys_are_left(&server).await;
 }
@@ -131,6 +135,7 @@ async fn killed_clients_do_not_stall_queue_or_leave_keys() {
         }
     }
 
+    // The other clients visit the critical section again and again.
     let mut visits = Vec::new();
     for _ in victims.len()..CLIENTS {
         let lock = lock(&server).await;
@@ -143,12 +148,13 @@ async fn killed_clients_do_not_stall_queue_or_leave_keys() {
     }
 
     // Kill the next victim after each quarter of the visits.
-    let enough = |part: usize| (visits.len() * ROUNDS * WAITERS_PER_CLIENT * part / 4) as u64;
+    let visits_after_quarters =
+        |part: usize| (visits.len() * ROUNDS * WAITERS_PER_CLIENT * part / 4) as u64;
     for (number, victim) in victims.into_iter().enumerate() {
-        until("some visits", async || room.visits() >= enough(number + 1)).await;
+        until("some visits", async || room.visits() >= visits_after_quarters(number + 1)).await;
         victim.shutdown_background();
     }
-    timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
+    timeout(TIMEOUT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
     until_no_keys_are_left(&server).await;
 }
 
@@ -162,7 +168,7 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
     send(&store, &name("room"), watch(1)).await.unwrap();
 
     // Most entries are dormant, and none is renewed within the limit.
-    let lock = Lock::builder(store, "room").ttl(LIMIT * 30).build().unwrap();
+    let lock = Lock::builder(store, "room").ttl(TIMEOUT * 30).build().unwrap();
     let room = Arc::<CriticalSection>::default();
     let visit = |_| tokio::spawn(Arc::clone(&room).visit(lock.clone()));
     let visits: Vec<_> = (0..WAITERS_PER_CLIENT).map(visit).collect();
@@ -177,7 +183,7 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
     assert_eq!(keys, ["__tenure:1:token"]);
     max_clients(100).exec(&mut admin).unwrap();
 
-    timeout(LIMIT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
+    timeout(TIMEOUT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);
     drop(lock);
     until_no_keys_are_left(&server).await;
 }

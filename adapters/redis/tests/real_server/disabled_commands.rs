@@ -9,7 +9,8 @@ use tenure_store::{ConnectError, ErrorKind, Inspection, Store as _};
 
 use crate::{asking::*, prefix::use_every_feature, support::Server};
 
-/// Starts a server on which these commands, separated by spaces, are disabled.
+/// Starts a server on which `commands`, separated by spaces, are disabled. `more` holds further
+/// arguments for the server.
 fn server_without(commands: &str, more: &[&str]) -> Server {
     let renames = commands.split(' ').flat_map(|command| ["--rename-command", command, ""]);
     Server::start(&renames.chain(more.iter().copied()).collect::<Vec<_>>())
@@ -23,7 +24,7 @@ async fn everything_works(server: &Server) {
 }
 
 #[tokio::test]
-async fn another_command_serves_for_a_disabled_one() {
+async fn disabled_command_is_substituted() {
     for commands in [
         "EVALSHA",
         "EVAL",
@@ -38,7 +39,7 @@ async fn another_command_serves_for_a_disabled_one() {
 }
 
 #[tokio::test]
-async fn another_command_serves_for_a_forbidden_one() {
+async fn forbidden_command_is_substituted() {
     let server = Server::start(&[]);
     run(&server, "ACL SETUSER default -evalsha -del -pexpire").await;
     everything_works(&server).await;
@@ -50,6 +51,8 @@ async fn substitutes_keep_the_ttl_and_the_queue() {
     let store = server.store().await;
     let lock = name("nightly");
     send(&store, &lock, acquire(1)).await.unwrap();
+
+    // A renewal to a longer TTL takes effect, and the remaining TTL can be read.
     let term = Duration::from_secs(300);
     send(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }).await.unwrap();
     let Inspection::Held { remaining: Some(left), .. } = store.inspect(&lock).await.unwrap() else {
@@ -57,12 +60,16 @@ async fn substitutes_keep_the_ttl_and_the_queue() {
     };
     assert!(TTL < left && left < term, "{left:?}");
 
+    // Each waiter is told to poll after a pause that depends on its position in the queue.
+    // Enqueuing again keeps that position.
     let fair = connect(format!("{}?queue=fair", server.url())).await;
-    for (byte, pause_ms) in [(2, 500), (3, 1000), (3, 1000), (2, 500)] {
+    for (attempt, pause_ms) in [(2, 500), (3, 1000), (3, 1000), (2, 500)] {
         let retry_after = Some(Duration::from_millis(pause_ms));
-        let expected = Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after };
-        assert_eq!(send(&fair, &lock, enqueue(byte)).await.unwrap(), expected);
+        let expected = Reply::Enqueued { nonce: nonce(attempt), term: TTL, retry_after };
+        assert_eq!(send(&fair, &lock, enqueue(attempt)).await.unwrap(), expected);
     }
+
+    // All keys of the queue expire.
     for key in server.raw::<Vec<String>>(&["KEYS", "*}:*"]).await {
         assert!(server.raw::<i64>(&["TTL", &key]).await > 0, "{key}");
     }
@@ -74,6 +81,8 @@ async fn a_fallback_is_remembered() {
     let proxy = server.proxy().await;
     let store = connect(proxy.url()).await;
     let lock = name("nightly");
+
+    // The first acquire and release find the fallbacks. The next two take one round trip each.
     next_token(&store, &lock).await;
     let before = proxy.round_trips();
     next_token(&store, &lock).await;
@@ -97,6 +106,8 @@ async fn without_wake_ups_waiters_poll() {
             let (next, _) = tokio::join!(lock.acquire_timeout(Duration::from_secs(20)), release);
             next.unwrap_or_else(|error| panic!("{command}{query}: {error}")).release().await;
         }
+
+        // A wrong or missing password is still reported, and the error does not reveal it.
         for (login, code) in [(":wrong-secret@", "WRONGPASS"), ("", "NOAUTH")] {
             let url = format!("redis://{login}127.0.0.1:{}", server.port());
             let error = RedisStore::connect(&url).await.unwrap_err();
@@ -124,7 +135,7 @@ async fn without_hello_a_closed_connection_is_noticed() {
     let proxy = server.proxy().await;
     let store = connect(proxy.url()).await;
     let lock = name("nightly");
-    // The connection that tried HELLO.
+    // Wait until the connection on which `HELLO` failed has closed.
     proxy.hung_up().await;
     run(&server, "CLIENT KILL TYPE NORMAL").await;
     proxy.hung_up().await;

@@ -8,9 +8,12 @@ use tokio::time::sleep;
 
 use crate::{asking::*, support::Server};
 
-/// Set in the child process that has `REDISCLI_AUTH`: the ports of three servers.
+/// The variable that gives the ports of three servers to the child process that has
+/// `REDISCLI_AUTH`.
 const PORTS: &str = "TENURE_TEST_REDIS_PORTS";
 
+/// Checks that connecting fails with `kind` and `code`, and that the error contains all `words` but
+/// no password.
 async fn assert_refused(url: String, kind: ErrorKind, code: &str, words: &[&str]) {
     let error = RedisStore::connect(&url).await.unwrap_err();
     let text = format!("{error} {error:?}");
@@ -49,22 +52,32 @@ async fn a_refused_request_is_explained() {
         assert!(words.iter().all(|word| error.to_string().contains(word)), "{error}");
     };
 
+    // The server is out of memory.
     run(&server, "CONFIG SET maxmemory 1").await;
     check(Overloaded, "OOM", ["command not allowed", "raise maxmemory"]).await;
     run(&server, "CONFIG SET maxmemory 0").await;
+
+    // The user may not access the key.
     run(&server, "ACL SETUSER default resetkeys").await;
     check(Permission, "NOPERM", ["permissions to access", "ACL LOG"]).await;
+
+    // The user may not run a command that the script needs.
     run(&server, "ACL SETUSER default allkeys -incr -incrby").await;
     check(Permission, "ERR", ["script", "ACL LOG"]).await;
     run(&server, "ACL SETUSER default +@all").await;
+
+    // The lock's key holds a list.
     run(&server, "RPUSH nightly x").await;
     check(Other, "WRONGTYPE", ["wrong kind of value", "another name"]).await;
     run(&server, "DEL nightly").await;
+
+    // The server has become a replica.
     run(&server, &format!("REPLICAOF 127.0.0.1 {}", primary.port())).await;
     check(Unreachable, "READONLY", ["read only replica", "connect to the primary"]).await;
     run(&server, "REPLICAOF NO ONE").await;
     store.inspect(&lock).await.unwrap();
 
+    // Another client runs a script that never ends.
     let mut spinning = std::net::TcpStream::connect(("127.0.0.1", server.port())).unwrap();
     std::io::Write::write_all(&mut spinning, b"EVAL 'while true do end' 0\r\n").unwrap();
     first_error(&store, &lock).await;
@@ -73,11 +86,13 @@ async fn a_refused_request_is_explained() {
 }
 
 #[tokio::test]
-async fn a_loading_server_says_so() {
+async fn loading_server_is_reported_as_unreachable() {
     let slow = ["--key-load-delay", "2000", "--loading-process-events-interval-bytes", "1024"];
     let server = Server::start(&[&slow[..], &["--enable-debug-command", "yes"]].concat());
     let store = server.store().await;
     let lock = name("nightly");
+
+    // Reload 5,000 keys, with a delay for each, so that the server is loading for several seconds.
     tenure_servers::redis::cli(&server, &["DEBUG", "POPULATE", "5000"]).unwrap();
     let mut reloading = std::net::TcpStream::connect(("127.0.0.1", server.port())).unwrap();
     std::io::Write::write_all(&mut reloading, b"DEBUG RELOAD\r\n").unwrap();
@@ -88,6 +103,8 @@ async fn a_loading_server_says_so() {
 
 #[tokio::test]
 async fn the_password_may_come_from_the_environment() {
+    // This branch runs in the child process. The servers have the password of the environment, no
+    // password, and another password.
     if let Ok(ports) = env::var(PORTS) {
         let [same, open, other] = ports.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{ports}")
@@ -100,6 +117,7 @@ async fn the_password_may_come_from_the_environment() {
         return assert_refused(url, Authentication, "WRONGPASS", &["REDISCLI_AUTH"]).await;
     }
 
+    // Run this test again in a child process that has the password in its environment.
     let servers =
         ["env-secret", "", "other-secret"].map(|pw| Server::start(&["--requirepass", pw]));
     let child = Command::new(env::current_exe().unwrap())

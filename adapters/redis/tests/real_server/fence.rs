@@ -25,6 +25,7 @@ impl Wire {
         Self(TcpStream::connect(("127.0.0.1", server.port())).unwrap())
     }
 
+    /// Sends a conversation's commands and feeds it the replies, until it has a result.
     fn converse<'a, A: Ask>(
         &mut self,
         (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
@@ -64,20 +65,26 @@ impl Wire {
 async fn stale_write_is_rejected() {
     let server = Server::start(&[]);
     let mut wire = Wire::connect(&server);
+    // Returns the rejected token and the fence's highest token.
     let stale = |verdict: Result<Verdict, DialectError>| {
         let stale = verdict.unwrap().unwrap_err();
         (stale.offered.get(), stale.highest.get())
     };
 
+    // A token may be used repeatedly.
     assert_eq!(wire.write(33, "of 33"), Ok(Ok(())));
     assert_eq!(wire.write(33, "again of 33"), Ok(Ok(())));
     assert_eq!(wire.install(34), Ok(Ok(())));
     assert_eq!(wire.install(34), Ok(Ok(())));
+
+    // Once token 34 is installed, token 33 is stale and changes nothing.
     assert_eq!(stale(wire.write(33, "too late")), (33, 34));
     assert_eq!(stale(wire.install(33)), (33, 34));
     assert_eq!(server.raw::<String>(&["GET", "{data}"]).await, "again of 33");
     assert_eq!(wire.write(34, "of 34"), Ok(Ok(())));
     assert_eq!(server.raw::<String>(&["GET", "{data}"]).await, "of 34");
+
+    // The fence never expires, which `TTL` reports as -1.
     assert_eq!(server.raw::<i64>(&["TTL", "{data}:fence"]).await, -1);
 }
 
@@ -109,6 +116,8 @@ async fn corrupt_fence_rejects_all_tokens() {
         assert!(wire.install(33).is_err(), "{damaged}");
         assert!(!server.raw::<bool>(&["EXISTS", "{data}"]).await);
     }
+
+    // The fence's key holds a list.
     server.raw::<()>(&["DEL", "{data}:fence"]).await;
     server.raw::<()>(&["RPUSH", "{data}:fence", "x"]).await;
     assert_eq!(wire.write(33, "written").unwrap_err().failure(), REFUSED);
@@ -130,6 +139,7 @@ async fn store_provides_fences() {
     let store = server.store().await;
     let fences = store.fences().unwrap();
     let token = |number| Token::new(number).unwrap();
+    // Returns the rejected token and the fence's highest token.
     let stale = |verdict: Result<(), FenceError>| match verdict {
         Err(FenceError::Stale(stale)) => (stale.offered.get(), stale.highest.get()),
         other => panic!("{other:?}"),
@@ -140,9 +150,13 @@ async fn store_provides_fences() {
     assert_eq!(stale(fences.admit(b"orders", token(33)).await), (33, 34));
     assert_eq!(stale(store.write(b"orders", token(33), b"orders", b"late").await), (33, 34));
     assert_eq!(server.raw::<String>(&["GET", "orders"]).await, "of 33");
+
+    // Admitting a token also installs it.
     fences.admit(b"orders", token(35)).await.unwrap();
     assert_eq!(stale(fences.install(b"orders", token(34)).await), (34, 35));
     assert_eq!(server.raw::<u64>(&[&b"GET"[..], &RedisStore::fence_key(b"orders")]).await, 35);
+
+    // Another resource has its own fence.
     fences.admit(b"other", token(1)).await.unwrap();
 }
 

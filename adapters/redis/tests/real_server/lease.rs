@@ -14,6 +14,8 @@ async fn acquire_renew_release_leaves_only_the_counter() {
     let lock = name("nightly");
 
     assert_eq!(send(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+
+    // A rival learns the remaining TTL and the holder's token.
     let Reply::Busy { retry_after: Some(left), holder } =
         send(&store, &lock, acquire(2)).await.unwrap()
     else {
@@ -21,11 +23,14 @@ async fn acquire_renew_release_leaves_only_the_counter() {
     };
     assert!(left <= TTL && left > TTL / 2, "{left:?}");
     assert_eq!(holder, Token::new(1));
+
+    // After the release, the rival gets the next token.
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(send(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
     assert_eq!(send(&store, &lock, release(2)).await.unwrap(), Reply::Released);
 
+    // Only the counter is left. It never expires, which `TTL` reports as -1.
     assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
     assert_eq!(server.raw::<i64>(&["TTL", "__tenure:1:token"]).await, -1);
 }
@@ -39,6 +44,7 @@ async fn repeated_acquire_returns_same_grant_without_extending_it() {
     let grant =
         |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
 
+    // The repeat asks for a longer TTL, but changes neither the expiry nor the counter.
     assert_eq!(send(&store, &lock, acquire_for(TTL)).await.unwrap(), grant(TTL));
     assert_eq!(send(&store, &lock, acquire_for(TTL * 100)).await.unwrap(), grant(TTL * 100));
     let left: u64 = server.raw(&["PTTL", "nightly"]).await;
@@ -72,6 +78,8 @@ async fn lease_expires_after_ttl() {
     let short =
         RequestKind::Acquire { nonce: nonce(1), term: Duration::from_millis(1), block: false };
     send(&store, &lock, short).await.unwrap();
+
+    // A rival polls until the lease has expired.
     let token = loop {
         if let Reply::Granted { token, .. } = send(&store, &lock, acquire(2)).await.unwrap() {
             break token;
@@ -88,6 +96,7 @@ async fn a_plain_set_nx_client_excludes_and_is_excluded() {
     let lock = name("nightly");
     let set = ["SET", "nightly", "somebody", "NX", "PX", "30000"];
 
+    // While the plain client has the key, Tenure can neither acquire nor change it.
     assert!(server.raw::<bool>(&set).await);
     let Reply::Busy { retry_after: Some(left), holder: None } =
         send(&store, &lock, acquire(1)).await.unwrap()
@@ -99,6 +108,7 @@ async fn a_plain_set_nx_client_excludes_and_is_excluded() {
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
     assert_eq!(server.raw::<String>(&["GET", "nightly"]).await, "somebody");
 
+    // While Tenure has the key, the plain client cannot set it.
     server.raw::<()>(&["DEL", "nightly"]).await;
     assert_eq!(send(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
     assert!(!server.raw::<bool>(&set).await);
@@ -110,6 +120,7 @@ async fn a_foreign_value_is_never_taken_for_ours() {
     let store = server.store().await;
     let lock = name("nightly");
     let hex = "0".repeat(32);
+    // Tenure's value is 32 lower-case hex digits, a colon and a token. None of these has that form.
     for value in [
         String::new(),
         hex.clone(),

@@ -1,4 +1,7 @@
-//! Semaphores whose permit is one script, and crowds of local waiters.
+//! Semaphores whose permit is acquired by one script, and many waiters in one process.
+//!
+//! A permit of the semaphore "a" has two parts: the lock `a~slot~N`, and a shared hold on `a`
+//! itself. A waiter may also hold the lock `a~queue~LIMIT`, called the queue, to go first.
 
 use std::{
     collections::BTreeSet,
@@ -20,7 +23,7 @@ use crate::{
     asking::*, cluster::until, renewals::script_count, sharing::send_shared, support::Server,
 };
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Uses a TTL so long that no renewal happens during a test, so that requests can be counted.
 fn builder(store: &RedisStore) -> LockBuilder {
@@ -32,13 +35,14 @@ fn semaphore(store: &RedisStore, limit: u32) -> Semaphore {
 }
 
 async fn take(semaphore: &Semaphore) -> Permit {
-    semaphore.acquire_timeout(LIMIT).await.unwrap()
+    semaphore.acquire_timeout(TIMEOUT).await.unwrap()
 }
 
 #[tokio::test]
 async fn a_crowd_needs_two_requests_for_each_grant() {
     let server = Server::start(&[]);
     let store = server.store().await;
+    // Acquire once beforehand, so that only the steady state is counted.
     take(&semaphore(&store, 1)).await.release().await;
     for (tasks, limit) in [(100, 4), (1_000, 128)] {
         let before = script_count(&server).await;
@@ -64,6 +68,8 @@ async fn a_permit_has_the_keys_of_a_slot_and_a_reader() {
         let fair = connect(format!("{}{options}{separator}queue=fair", server.url())).await;
         let ours = semaphore(&store, 2);
         let theirs = semaphore(&fair, 2);
+
+        // The two kinds of client share the slots 0 and 1.
         let first = take(&theirs).await;
         let second = take(&ours).await;
         assert_eq!(first.slot() + second.slot(), 1);
@@ -72,16 +78,20 @@ async fn a_permit_has_the_keys_of_a_slot_and_a_reader() {
         assert_eq!(slot.name(), &name(format!("a~slot~{}", second.slot())));
         assert_eq!(slot.held().unwrap().token, second.token());
 
+        // With both slots taken, neither a third permit nor an exclusive lock is granted.
         first.release().await;
         let third = take(&ours).await;
         assert!(matches!(theirs.try_acquire().await, Err(AcquireError::Busy(_))));
         assert!(matches!(send(&store, &name("a"), acquire(1)).await, Ok(Reply::Busy { .. })));
         third.release().await;
 
+        // A writer that holds the turnstile keeps out new permits.
         send(&store, &name("a~turnstile"), acquire(1)).await.unwrap();
         assert!(matches!(ours.try_acquire().await, Err(AcquireError::Busy(_))));
         send(&store, &name("a~turnstile"), release(1)).await.unwrap();
-        // The holder of the queue may be dead, so it holds off only those who can wait.
+
+        // The holder of the queue may be dead, so it blocks only an acquire that can wait, and not
+        // `try_acquire`.
         send(&store, &name("a~queue~2"), acquire(1)).await.unwrap();
         assert!(ours.acquire_timeout(Duration::from_millis(200)).await.is_err());
         ours.try_acquire().await.unwrap().release().await;
@@ -121,13 +131,15 @@ async fn a_waiter_of_another_client_is_not_overtaken_by_a_local_one() {
         permit.release().await;
         token
     };
-    let release_and_return = async {
+
+    // Release the first permit once the other client's waiter holds the queue.
+    let release_first = async {
         until("it has the queue", async || server.raw(&["EXISTS", "a~queue~1"]).await).await;
-        // It is 3 s, unless a request was slow.
+        // The queue's TTL is 3 s, unless a request was slow.
         assert!(server.raw::<i64>(&["PTTL", "a~queue~1"]).await <= 16_000);
         first.release().await;
     };
-    let (local, remote, ()) = tokio::join!(token_of(&ours), token_of(&theirs), release_and_return);
+    let (local, remote, ()) = tokio::join!(token_of(&ours), token_of(&theirs), release_first);
     assert!(remote < local);
 }
 
@@ -139,8 +151,8 @@ async fn a_permit_that_loses_one_part_keeps_the_other_until_its_work_ends() {
         let lock = builder(&store).ttl(Duration::from_secs(12)).build().unwrap();
         let permit = take(&Semaphore::from_lock(lock, 1).unwrap()).await;
         server.raw::<()>(&["DEL", broken]).await;
-        assert_eq!(timeout(LIMIT, permit.lost()).await.unwrap(), LossReason::Gone);
-        // From here on, only a release removes it.
+        assert_eq!(timeout(TIMEOUT, permit.lost()).await.unwrap(), LossReason::Gone);
+        // Remove the expiry of the other part, so that only a release can delete it.
         assert!(server.raw::<bool>(&["PERSIST", other]).await);
         drop(permit);
         until("it is released", async || !server.raw::<bool>(&["EXISTS", other]).await).await;
@@ -151,7 +163,7 @@ async fn a_permit_that_loses_one_part_keeps_the_other_until_its_work_ends() {
 async fn a_permit_identifies_itself_for_both_parts() {
     let server = Server::start(&[]);
     let store = server.store().await;
-    // With a hash tag, the records of both are named alike.
+    // The name has a hash tag, so the holder records of both parts get the same tag.
     let lock = Lock::builder(store.clone(), "{a}").identify(Some("export")).build().unwrap();
     let permit = take(&Semaphore::from_lock(lock, 1).unwrap()).await;
     let read_token = permit.read_token().unwrap().to_grant();
@@ -204,5 +216,5 @@ async fn readers_beyond_the_limit_send_nothing_and_a_full_list_wakes_other_clien
     other.shared().unwrap().execute(call).await.unwrap();
     held.pop().unwrap().release().await;
     next_hint(&mut hints).await;
-    assert!(timeout(LIMIT, last).await.unwrap().unwrap().is_ok());
+    assert!(timeout(TIMEOUT, last).await.unwrap().unwrap().is_ok());
 }

@@ -7,16 +7,19 @@ use tenure_store::{Fences as _, Inspection, Leaders as _, Renewal, Store as _, p
 
 use crate::{asking::*, support::Server};
 
+/// Creates the user `shop`, who may use only keys and channels that start with `shop:`.
 const TENANT: &str = "ACL SETUSER shop on >pw ~shop:* resetchannels &shop:* +@all -@dangerous";
 
 fn tenant_url(server: &Server, query: &str) -> String {
     format!("redis://shop:pw@127.0.0.1:{}?prefix=shop:{query}", server.port())
 }
 
-/// Uses every kind of key and channel.
+/// Uses every kind of key and channel. `plain` is a client without a queue, and `fair` has one.
 pub(crate) async fn use_every_feature(plain: &RedisStore, fair: &RedisStore, lock: &str) {
     let lock = name(lock);
     let (notices, mut hints) = hints();
+
+    // Acquire, inspect and renew a lease.
     let Reply::Granted { token, .. } = send(plain, &lock, acquire(1)).await.unwrap() else {
         panic!()
     };
@@ -24,34 +27,38 @@ pub(crate) async fn use_every_feature(plain: &RedisStore, fair: &RedisStore, loc
     assert!(matches!(plain.inspect(&lock).await.unwrap(), Inspection::Held { .. }));
     assert_eq!(send(plain, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     if let Some(renewals) = plain.renewals() {
-        let batch = [1, 2].map(|byte| Renewal { lock: &lock, nonce: nonce(byte), term: TTL });
+        let batch = [1, 2].map(|attempt| Renewal { lock: &lock, nonce: nonce(attempt), term: TTL });
         let replies: Vec<_> = renewals.renew(&batch, TTL).await.into_iter().flatten().collect();
         assert_eq!(replies, [Reply::Renewed { term: TTL }, Reply::Gone]);
     }
 
+    // Publish a leader's value.
     plain.proclaim(&lock, Leader { nonce: nonce(1), token, edition: 1 }, b"here").await.unwrap();
     assert_eq!(&plain.look(&lock).await.unwrap().unwrap().value[..], b"here");
 
+    // Use the fence of a resource, and that of a scheduled job.
     plain.install(b"orders", Token::MAX).await.unwrap();
     plain.install(b"orders", token).await.unwrap_err();
     plain.install(&period_fence(&lock), Token::MAX).await.unwrap();
     assert!(plain.reset_period(&lock, Token::MAX, token).await.unwrap());
 
+    // A release wakes a watcher.
     send_with_notices(plain, &lock, watch(2), &notices).await;
     assert_eq!(send(plain, &lock, release(1)).await.unwrap(), Reply::Released);
     next_hint(&mut hints).await;
 
+    // In the fair queue, attempt 3 gets the lock, attempt 4 waits for it, and attempt 5 gives up.
     let reply = send(fair, &lock, enqueue(3)).await.unwrap();
     assert!(matches!(reply, Reply::Granted { token: next, .. } if next > token), "{reply:?}");
-    for byte in [4, 4, 5] {
-        let reply = send_with_notices(fair, &lock, enqueue(byte), &notices).await;
+    for attempt in [4, 4, 5] {
+        let reply = send_with_notices(fair, &lock, enqueue(attempt), &notices).await;
         assert!(matches!(reply, Reply::Enqueued { .. }), "{reply:?}");
     }
     assert_eq!(send(fair, &lock, release(5)).await.unwrap(), Reply::Released);
     assert_eq!(send(fair, &lock, release(3)).await.unwrap(), Reply::Released);
     next_hint(&mut hints).await;
     assert_eq!(send(fair, &lock, release(4)).await.unwrap(), Reply::Released);
-    // This one is for the waiter without a queue.
+    // The queue is empty now, so the last release wakes the watcher without a queue.
     next_hint(&mut hints).await;
     send(plain, &lock, unwatch(2)).await.unwrap();
     assert_eq!(plain.inspect(&lock).await.unwrap(), Inspection::Free);
@@ -99,6 +106,8 @@ async fn no_other_address_reaches_a_prefixed_lock() {
     assert_eq!(send(&store("ab").await, &name("c"), acquire(1)).await.unwrap(), granted(1, 1));
     let keys = server.raw::<Vec<String>>(&["KEYS", "*"]).await;
     assert_eq!(keys.len(), 2, "{keys:?}");
+
+    // Other splits of "abc" into prefix and name are other locks, and cannot name these keys.
     for (prefix, lock) in [("", "abc"), ("a", "bc")] {
         assert_eq!(next_token(&store(prefix).await, &name(lock)).await, 1, "another lock");
         for key in &keys {

@@ -10,7 +10,8 @@ use crate::{
     support::{Proxy, Server},
 };
 
-/// Returns a proxy that reports `field` as it is at that moment.
+/// Returns a proxy that adds a field to the server's `INFO`, in place of another. A connection gets
+/// the name that `field` holds when it opens.
 async fn imitation(server: &Server, field: &Arc<Mutex<&'static str>>) -> Proxy {
     const REPLACED: &str = "redis_git_sha1:00000000";
 
@@ -40,6 +41,7 @@ async fn garnet_is_refused_by_every_connection() {
     let proxy = imitation(&servers[0], &field).await;
     let store = connect(proxy.url()).await;
 
+    // The server now looks like Garnet, so new stores refuse it.
     *field.lock().unwrap() = "garnet_version";
     let error = RedisStore::connect(&proxy.url()).await.unwrap_err();
     assert!(matches!(&error, ConnectError::Unsafe(text) if text.contains("Garnet")), "{error}");
@@ -47,8 +49,9 @@ async fn garnet_is_refused_by_every_connection() {
     let error = Redlock::connect(urls).await.unwrap_err();
     assert!(matches!(&error, ConnectError::Unsafe(text) if text.contains("Garnet")), "{error}");
 
+    // The existing store also refuses it when it reconnects.
     proxy.cut();
-    // This one may still be sent on the old connection.
+    // This request may still be sent on the old connection, so its result is ignored.
     drop(send(&store, &name("other"), release(1)).await);
     let error = send(&store, &name("nightly"), acquire(1)).await.unwrap_err();
     assert_eq!((error.kind(), error.failure()), (ErrorKind::UnsafeSettings, NOT_SENT), "{error}");

@@ -1,4 +1,8 @@
 //! The fair queue, one request at a time.
+//!
+//! A release hands the lock off to the first waiter, and tells it so in a message. The waiter must
+//! then *claim* the lock within the time `HANDED`, or it loses it. The numbers in calls such as
+//! `enqueue(1)` identify attempts to acquire: see `asking.rs`.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -14,21 +18,22 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::{asking::*, cluster::until, support::Server};
 
-const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TTL }
+const fn claim(attempt: u8) -> RequestKind {
+    RequestKind::Claim { nonce: nonce(attempt), term: TTL }
 }
 
-/// Returns the reply to a claim that the server has granted.
-fn claimed(byte: u8, token: u64) -> Reply {
+/// Returns the reply to a claim that the server has granted. `Promise::Place` means that the lease
+/// lasts as long as the waiter's queue entry would have.
+fn claimed(attempt: u8, token: u64) -> Reply {
     let token = Token::new(token).unwrap();
-    Reply::Granted { nonce: nonce(byte), token, promise: Promise::Place }
+    Reply::Granted { nonce: nonce(attempt), token, promise: Promise::Place }
 }
 
 /// Returns the reply to a claim that is answered from the hand-off message alone. It is valid only
 /// for the time that a waiter has to claim, not for a whole TTL.
-fn handed_off(byte: u8, token: u64) -> Reply {
+fn handed_off(attempt: u8, token: u64) -> Reply {
     let token = Token::new(token).unwrap();
-    Reply::Granted { nonce: nonce(byte), token, promise: Promise::Term(HANDED) }
+    Reply::Granted { nonce: nonce(attempt), token, promise: Promise::Term(HANDED) }
 }
 
 async fn fair(server: &Server) -> RedisStore {
@@ -36,14 +41,14 @@ async fn fair(server: &Server) -> RedisStore {
 }
 
 /// Subscribes and enqueues, and checks that the lock is not granted yet.
-async fn wait(store: &RedisStore, lock: &LockName, byte: u8, notices: &Notices) {
-    send(store, lock, watch(byte)).await.unwrap();
-    let call = Call { lock, request: enqueue(byte), time_left: Some(TTL), notices };
+async fn join_queue(store: &RedisStore, lock: &LockName, attempt: u8, notices: &Notices) {
+    send(store, lock, watch(attempt)).await.unwrap();
+    let call = Call { lock, request: enqueue(attempt), time_left: Some(TTL), notices };
     let reply = store.execute(call).await.unwrap().reply;
     let Reply::Enqueued { nonce: enqueued, term: TTL, retry_after: Some(pause) } = reply else {
         panic!("{reply:?}")
     };
-    assert_eq!(enqueued, nonce(byte));
+    assert_eq!(enqueued, nonce(attempt));
     assert!(pause <= Duration::from_secs(5), "{pause:?}");
 }
 
@@ -51,7 +56,7 @@ fn queue_of(lock: &str) -> String {
     format!("{}{lock}", key_prefix(lock.as_bytes()).as_bytes().escape_ascii())
 }
 
-/// Returns the first byte of the holder's nonce, in hex.
+/// Returns the number of the attempt that holds the lock "nightly", as two hex digits.
 async fn holder(server: &Server) -> Option<String> {
     let value: Option<String> = server.raw(&["GET", "nightly"]).await;
     value.map(|value| value[..2].to_owned())
@@ -68,20 +73,28 @@ async fn release_hands_off_to_first_waiter_and_wakes_no_other() {
     let lock = name("nightly");
     let (first, mut first_hints) = hints();
     let (second, mut second_hints) = hints();
-    assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
-    wait(&store, &lock, 2, &first).await;
-    let other = fair(&server).await;
-    wait(&other, &lock, 9, &ignore_notices()).await;
-    wait(&store, &lock, 3, &second).await;
 
+    // Attempt 1 holds the lock. Attempts 2, 9 and 3 wait in that order, 9 on another client.
+    assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
+    join_queue(&store, &lock, 2, &first).await;
+    let other = fair(&server).await;
+    join_queue(&other, &lock, 9, &ignore_notices()).await;
+    join_queue(&store, &lock, 3, &second).await;
+
+    // The release hands the lock to attempt 2, which has only a short time to claim it.
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(holder(&server).await.as_deref(), Some("02"), "the release hands it off");
     next_hint(&mut first_hints).await;
     let to_claim: u64 = server.raw(&["PTTL", "nightly"]).await;
     assert!(to_claim <= 5_000, "{to_claim}");
+
+    // Attempt 3 still waits. The client answers the first claim of attempt 2 from the hand-off
+    // message, without a request.
     assert!(matches!(send(&store, &lock, claim(3)).await.unwrap(), Reply::NotYet { .. }));
     assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), handed_off(2, 2));
     assert!(server.raw::<u64>(&["PTTL", "nightly"]).await <= to_claim, "no request was sent");
+
+    // The second claim goes to the server, which extends the lease to the whole TTL.
     assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), claimed(2, 2));
     assert!(server.raw::<u64>(&["PTTL", "nightly"]).await > 20_000, "a fresh TTL");
     assert_eq!(send(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TTL });
@@ -98,15 +111,21 @@ async fn released_and_expired_waiters_are_skipped() {
     let lock = name("nightly");
     let (notices, mut hints) = hints();
     send(&store, &lock, enqueue(1)).await.unwrap();
-    for byte in [2, 3, 4] {
-        wait(&store, &lock, byte, &notices).await;
+
+    for attempt in [2, 3, 4] {
+        join_queue(&store, &lock, attempt, &notices).await;
     }
+
+    // Attempt 2 leaves the queue.
     assert_eq!(send(&store, &lock, release(2)).await.unwrap(), Reply::Released);
     assert_eq!(send(&store, &lock, release(2)).await.unwrap(), Reply::Gone);
-    // Expire the next waiter's entry, as if it had not been renewed for a TTL.
+
+    // Expire the entry of attempt 3, whose nonce is `0303…`, as if it had not been renewed for a
+    // TTL.
     let places: Vec<String> = server.raw(&["KEYS", "__tenure:1:place:*:0303*"]).await;
     server.raw::<()>(&["PEXPIRE", &places[0], "0"]).await;
 
+    // The release skips both, and hands the lock to attempt 4.
     send(&store, &lock, release(1)).await.unwrap();
     next_hint(&mut hints).await;
     assert_no_hint(&mut hints);
@@ -126,10 +145,12 @@ async fn a_release_skips_all_disconnected_waiters_at_once() {
         let store = connect(&url).await;
         let lock = name("lock:nightly");
         send(&store, &lock, enqueue(1)).await.unwrap();
-        for byte in 2..10 {
-            wait(&connect(&url).await, &lock, byte, &ignore_notices()).await;
+
+        // Each of these clients is dropped at once, so only the last waiter stays connected.
+        for attempt in 2..10 {
+            join_queue(&connect(&url).await, &lock, attempt, &ignore_notices()).await;
         }
-        wait(&store, &lock, 10, &ignore_notices()).await;
+        join_queue(&store, &lock, 10, &ignore_notices()).await;
 
         let channels = async || server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await;
         until("one subscriber", async || channels().await.len() == 1).await;
@@ -142,17 +163,21 @@ async fn a_release_skips_all_disconnected_waiters_at_once() {
 
 #[tokio::test]
 async fn a_waiter_is_not_skipped_after_its_slot_has_moved_away_from_its_subscription() {
+    const SLOTS: usize = 16_384;
+
     let nodes = redis_cluster::start(3, &[]).unwrap();
     for (lock, options) in [("nightly", ""), ("shop", "&prefix={shop}:")] {
         let slot = slot(lock.as_bytes());
         let lock = name(lock);
-        let home = usize::from(slot) * 3 / 16_384;
+        // The index of the node that owns the slot. Each of the three has a third of the slots.
+        let home = usize::from(slot) * 3 / SLOTS;
         let url = format!("redis://127.0.0.1:{}?queue=fair{options}", nodes[home].port());
         let owner = connect(&url).await;
         let waiter = connect(&url).await;
         let (notices, mut hints) = hints();
         send(&owner, &lock, enqueue(1)).await.unwrap();
-        wait(&waiter, &lock, 2, &notices).await;
+        join_queue(&waiter, &lock, 2, &notices).await;
+
         redis_cluster::move_slot(&nodes, &nodes[home], &nodes[(home + 1) % 3], slot).unwrap();
         send(&owner, &lock, release(1)).await.unwrap();
         next_hint(&mut hints).await;
@@ -167,10 +192,11 @@ async fn unclaimed_hand_off_passes_to_next_waiter() {
     let lock = name("nightly");
     let (notices, mut hints) = hints();
     send(&store, &lock, enqueue(1)).await.unwrap();
-    for (byte, notices) in [(2, &ignore_notices()), (3, &ignore_notices()), (4, &notices)] {
-        wait(&store, &lock, byte, notices).await;
+    for (attempt, notices) in [(2, &ignore_notices()), (3, &ignore_notices()), (4, &notices)] {
+        join_queue(&store, &lock, attempt, notices).await;
     }
     send(&store, &lock, release(1)).await.unwrap();
+
     // The first waiter's time to claim runs out.
     server.raw::<()>(&["PEXPIRE", "nightly", "0"]).await;
     assert_eq!(send(&store, &lock, claim(3)).await.unwrap(), claimed(3, 3));
@@ -183,7 +209,7 @@ async fn unclaimed_hand_off_passes_to_next_waiter() {
 
     // If the first waiter does not poll, any other waiter's request hands the lock off to it.
     server.raw::<()>(&["DEL", "nightly"]).await;
-    wait(&store, &lock, 5, &ignore_notices()).await;
+    join_queue(&store, &lock, 5, &ignore_notices()).await;
     assert_eq!(holder(&server).await.as_deref(), Some("04"));
     next_hint(&mut hints).await;
     assert_eq!(send(&store, &lock, claim(4)).await.unwrap(), handed_off(4, 4));
@@ -198,8 +224,8 @@ async fn repeated_requests_are_idempotent() {
         assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
     }
     for _ in 0..2 {
-        wait(&store, &lock, 2, &ignore_notices()).await;
-        wait(&store, &lock, 3, &ignore_notices()).await;
+        join_queue(&store, &lock, 2, &ignore_notices()).await;
+        join_queue(&store, &lock, 3, &ignore_notices()).await;
     }
     assert_eq!(server.raw::<u64>(&["LLEN", &queue_of("nightly")]).await, 2);
     send(&store, &lock, release(1)).await.unwrap();
@@ -221,8 +247,8 @@ async fn clients_without_a_queue_exclude_and_are_excluded() {
     let lock = name("nightly");
     let set = ["SET", "nightly", "somebody", "PX", "30000", "NX"];
     assert_eq!(server.raw::<Option<String>>(&set).await.as_deref(), Some("OK"), "it was free");
-    wait(&store, &lock, 1, &ignore_notices()).await;
-    wait(&store, &lock, 2, &ignore_notices()).await;
+    join_queue(&store, &lock, 1, &ignore_notices()).await;
+    join_queue(&store, &lock, 2, &ignore_notices()).await;
     assert_eq!(send(&server.store().await, &lock, renew(1)).await.unwrap(), Reply::Gone);
 
     server.raw::<()>(&["DEL", "nightly"]).await;
@@ -248,7 +274,7 @@ async fn waiters_enqueue_again_after_flush() {
     let store = fair(&server).await;
     let lock = name("nightly");
     send(&store, &lock, enqueue(1)).await.unwrap();
-    wait(&store, &lock, 2, &ignore_notices()).await;
+    join_queue(&store, &lock, 2, &ignore_notices()).await;
     server.raw::<()>(&["FLUSHALL"]).await;
     for request in [renew(1), claim(2), renew(2), release(2)] {
         assert_eq!(send(&store, &lock, request).await.unwrap(), Reply::Gone, "{request:?}");
@@ -262,7 +288,7 @@ async fn exhausted_counter_does_not_block_release() {
     let store = fair(&server).await;
     let lock = name("nightly");
     send(&store, &lock, enqueue(1)).await.unwrap();
-    wait(&store, &lock, 2, &ignore_notices()).await;
+    join_queue(&store, &lock, 2, &ignore_notices()).await;
     server.raw::<()>(&["SET", "__tenure:1:token", "9223372036854775807"]).await;
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(holder(&server).await, None);
@@ -276,13 +302,13 @@ async fn nothing_is_left_behind() {
     let store = fair(&server).await;
     let lock = name("nightly");
     send(&store, &lock, enqueue(1)).await.unwrap();
-    wait(&store, &lock, 2, &ignore_notices()).await;
-    wait(&store, &lock, 3, &ignore_notices()).await;
+    join_queue(&store, &lock, 2, &ignore_notices()).await;
+    join_queue(&store, &lock, 3, &ignore_notices()).await;
     // If all waiters die, the queue expires a second after its last entry.
     let ends: i64 = server.raw(&["PTTL", &queue_of("nightly")]).await;
     assert!((21_000..=31_000).contains(&ends), "{ends}");
-    for byte in [3, 1, 2] {
-        assert_eq!(send(&store, &lock, release(byte)).await.unwrap(), Reply::Released);
+    for attempt in [3, 1, 2] {
+        assert_eq!(send(&store, &lock, release(attempt)).await.unwrap(), Reply::Released);
     }
     let keys: BTreeSet<String> = server.raw(&["KEYS", "*"]).await;
     assert_eq!(keys, BTreeSet::from(["__tenure:1:token".to_owned()]));
@@ -302,7 +328,7 @@ async fn a_waiter_that_may_not_subscribe_gets_the_lock_by_polling() {
     let store = RedisStore::connect(&url).await.unwrap();
     let lock = name("nightly");
     assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
-    wait(&store, &lock, 2, &ignore_notices()).await;
+    join_queue(&store, &lock, 2, &ignore_notices()).await;
     send(&store, &lock, release(1)).await.unwrap();
     assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), claimed(2, 2));
 }
@@ -323,7 +349,7 @@ async fn documented_acl_is_sufficient() {
 
     let (notices, mut hints) = hints();
     send(&store, &lock, enqueue(1)).await.unwrap();
-    wait(&store, &lock, 2, &notices).await;
+    join_queue(&store, &lock, 2, &notices).await;
     send(&store, &lock, renew(2)).await.unwrap();
     send(&store, &lock, release(1)).await.unwrap();
     next_hint(&mut hints).await;
@@ -342,7 +368,7 @@ async fn queue_is_in_same_cluster_slot_as_its_lock() {
         let lock = name(lock);
         let (notices, mut hints) = hints();
         assert!(matches!(send(&owner, &lock, enqueue(1)).await, Ok(Reply::Granted { .. })));
-        wait(&waiter, &lock, 2, &notices).await;
+        join_queue(&waiter, &lock, 2, &notices).await;
         send(&owner, &lock, release(1)).await.unwrap();
         next_hint(&mut hints).await;
         assert!(matches!(send(&waiter, &lock, claim(2)).await, Ok(Reply::Granted { .. })));
@@ -359,7 +385,7 @@ async fn queue_entries_survive_slot_migration() {
     let next = (home + 1) % 3;
     send(&store, &lock, enqueue(1)).await.unwrap();
     let (notices, mut hints) = hints();
-    wait(&store, &lock, 2, &notices).await;
+    join_queue(&store, &lock, 2, &notices).await;
     let uncontended = name("{nightly}");
     send(&store, &uncontended, enqueue(1)).await.unwrap();
 

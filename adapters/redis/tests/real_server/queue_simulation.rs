@@ -1,5 +1,10 @@
 //! Random histories of the fair queue's script, with clients that disconnect, reconnect, die, or
 //! run a released version. Keys expire only when the test deletes them, so a seed repeats exactly.
+//!
+//! Each request goes to the real script and to a model of the queue, and the results must agree. A
+//! waiter is *marked* if its client was subscribed to hand-offs at its latest request. A hand-off
+//! skips a marked waiter whose client has unsubscribed since, because that client is presumably
+//! dead.
 
 use fastrand::Rng;
 use redis::{Commands as _, Connection, PubSub, cmd, pipe};
@@ -19,6 +24,7 @@ struct Attempt {
 }
 
 impl Attempt {
+    /// Returns the name of this attempt's key of the given kind.
     fn key(self, kind: &str) -> String {
         format!("__tenure:1:{kind}:{{tag1}}:{:032x}", self.nonce)
     }
@@ -44,6 +50,7 @@ struct World<'a> {
     queue: Vec<(Attempt, bool)>,
     holder: Option<Attempt>,
     token: u64,
+    /// How many waiters the hand-offs have skipped.
     skipped: usize,
 }
 
@@ -59,13 +66,14 @@ impl World<'_> {
         }
     }
 
-    /// Returns the first waiter that `client` must not skip.
+    /// Removes waiters from the queue up to the first that a hand-off by `client` must not skip,
+    /// and returns that one.
     fn next_holder(&mut self, client: usize) -> Option<Attempt> {
         let is_old_version = self.clients[client].is_old_version;
         while !self.queue.is_empty() {
             let (next, is_marked) = self.queue.remove(0);
             if is_old_version {
-                // That script leaves the mark to expire.
+                // The earlier release's script leaves the mark to expire, so delete it here.
                 self.redis.del::<_, ()>(next.key("subscribed")).unwrap();
             }
             let is_alive = next.client == client || self.clients[next.client].is_subscribed;
@@ -80,6 +88,9 @@ impl World<'_> {
     /// Applies a request to the model, and returns the first word of its reply.
     fn predict(&mut self, verb: &str, attempt: Attempt) -> &'static str {
         let releases = verb == "release";
+
+        // If the lock is free, or this request frees it, it goes to the next waiter or to a
+        // newcomer.
         let is_vacant = if releases { self.holder == Some(attempt) } else { self.holder.is_none() };
         if is_vacant {
             let newcomer = (verb == "enqueue").then_some(attempt);
@@ -95,6 +106,7 @@ impl World<'_> {
             return if verb == "renew" { "renewed" } else { "granted" };
         }
 
+        // The attempt does not hold the lock, so the request affects only its queue entry.
         let client = &self.clients[attempt.client];
         let entry = (attempt, client.is_subscribed && !client.is_old_version && !self.in_cluster);
         match self.queue.iter().position(|(queued, _)| *queued == attempt) {
@@ -117,12 +129,15 @@ impl World<'_> {
         let previous = self.holder;
         let expected = self.predict(verb, attempt);
 
+        // Run the script and read the keys in one transaction. `L` is the lock, and is made
+        // persistent.
         let script = &self.scripts[usize::from(self.clients[attempt.client].is_old_version)];
         let counter = if self.in_cluster { "__tenure:1:token:{tag1}" } else { "__tenure:1:token" };
         let ids = (format!("{:032x}", attempt.nonce), format!("{:016x}", attempt.client));
+        let ttl_ms = 86_400_000;
         let mut step = pipe();
         step.atomic().cmd("TIME");
-        step.cmd("EVALSHA").arg((script, 3, "L", counter, QUEUE, verb, ids, 86_400_000));
+        step.cmd("EVALSHA").arg((script, 3, "L", counter, QUEUE, verb, ids, ttl_ms));
         step.cmd("PEXPIRETIME").arg("L").persist("L").ignore().get("L");
         step.lrange(QUEUE, 0, -1).keys("*:subscribed:*");
         type Replies = ((i64, i64), String, i64, Option<String>, Vec<String>, Vec<String>);
@@ -132,8 +147,11 @@ impl World<'_> {
         assert_eq!(value, holder, "{context}");
         assert_eq!(reply.split(' ').next(), Some(expected), "{context}");
         if self.holder.is_some() && self.holder != previous {
+            // `now` is seconds and microseconds. A new holder must have at least 5,000 ms.
             assert!(expiry >= now.0 * 1000 + now.1 / 1000 + 5000, "{context}: a short hand-off");
         }
+
+        // A queue entry is the nonce, the client's ID and the time to claim in ms.
         let queue =
             self.queue.iter().map(|(it, _)| format!("{:032x}{:016x}5000", it.nonce, it.client));
         assert_eq!(entries, queue.collect::<Vec<_>>(), "{context}");
@@ -145,6 +163,7 @@ impl World<'_> {
 
     fn run(&mut self, rng: &mut Rng) {
         for client in 0..CLIENTS {
+            // Three clients in four start subscribed.
             self.set_subscribed(client, rng.u8(..4) > 0);
         }
         for _ in 0..150 {

@@ -63,9 +63,12 @@ async fn renewals_are_batched_on_one_connection() {
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let locks = locks(1_000);
     acquire_all(&store, &locks).await;
+
+    // Shorten the last lease, so that its renewal can be seen.
     let key = std::str::from_utf8(locks[999].as_bytes()).unwrap();
     server.raw::<()>(&["PEXPIRE", key, "20000"]).await;
 
+    // A batch holds at most `MOST` renewals.
     let before = script_count(&server).await;
     assert_eq!(renew_all(&store, &locks).await, vec![RENEWED; 1_000]);
     assert_eq!(script_count(&server).await - before, 1_000_u64.div_ceil(MOST as u64));
@@ -79,19 +82,22 @@ async fn each_renewal_in_batch_gets_its_own_reply() {
     let store = server.store().await;
     let locks = locks(5);
     acquire_all(&store, &locks).await;
+
+    // Of the five locks, one is deleted, one is taken by another client, and one becomes a list.
     server.raw::<()>(&["DEL", "lock-1"]).await;
     server.raw::<()>(&["SET", "lock-2", "somebody else"]).await;
     server.raw::<()>(&["DEL", "lock-3"]).await;
     server.raw::<()>(&["RPUSH", "lock-3", "of another kind"]).await;
 
     let answers = renew_each(&store, &locks).await;
-    let [kept, deleted, taken, wrong, kept_too] = answers.try_into().unwrap();
+    let [kept, deleted, taken, wrong_type, kept_too] = answers.try_into().unwrap();
     assert_eq!((kept.unwrap(), kept_too.unwrap()), (RENEWED, RENEWED));
     assert_eq!((deleted.unwrap(), taken.unwrap()), (Reply::Gone, Reply::Gone));
-    let wrong = wrong.unwrap_err();
-    assert_eq!(wrong.failure(), REFUSED);
-    assert!(wrong.to_string().contains("WRONGTYPE"), "{wrong}");
+    let wrong_type = wrong_type.unwrap_err();
+    assert_eq!(wrong_type.failure(), REFUSED);
+    assert!(wrong_type.to_string().contains("WRONGTYPE"), "{wrong_type}");
 
+    // A reserved name fails only its own renewal.
     let answers = renew_each(&store, &[name("__tenure:1:token"), name("lock-0")]).await;
     let [reserved, kept] = answers.try_into().unwrap();
     assert_eq!((reserved.unwrap_err().failure(), kept.unwrap()), (REFUSED, RENEWED));
@@ -105,6 +111,8 @@ async fn forbidden_key_does_not_fail_other_renewals() {
     let owner = server.store().await;
     let locks = locks(4);
     acquire_all(&owner, &locks).await;
+
+    // This user may access every lock but `lock-2`.
     let user = "ACL SETUSER app on nopass ~lock-0 ~lock-1 ~lock-3 +evalsha +eval +get +pexpire";
     server.raw::<()>(&user.split_whitespace().collect::<Vec<_>>()).await;
     let url = format!("redis://app:any@127.0.0.1:{}", server.port());
@@ -138,6 +146,8 @@ async fn lost_reply_is_unknown_for_whole_batch() {
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     let locks = locks(3);
     acquire_all(&store, &locks).await;
+
+    // Kill the server after the batch was sent, but before it is answered.
     server.freeze();
     let renewing = renew_each(&store, &locks);
     let killed = async {
@@ -147,6 +157,7 @@ async fn lost_reply_is_unknown_for_whole_batch() {
     for answer in tokio::join!(renewing, killed).0 {
         assert_eq!(answer.unwrap_err().failure(), UNKNOWN);
     }
+
     // The server is down now, so every renewal fails as not sent.
     for answer in renew_each(&store, &locks).await {
         assert_eq!(answer.unwrap_err().failure(), NOT_SENT);

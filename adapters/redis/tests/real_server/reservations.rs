@@ -1,4 +1,6 @@
 //! A long waiter reserves the next grant. `scripts/waiter.txt` has the cases of the script alone.
+//!
+//! A waiter's `Seniority` says how long it has waited, and whether it asks for a reservation.
 
 use tenure_asking::reservations::follows_the_rules;
 use tenure_core::{Reply, Seniority};
@@ -29,6 +31,7 @@ async fn a_waiter_gets_clock_tokens() {
         ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 0, reserves: false }));
 
     let reply = send_with_notices(&store, &name("job"), acquire(1), &notices).await;
+    // The time in microseconds is above 2^50, which a plain counter would not reach.
     assert!(matches!(reply, Reply::Granted { token, .. } if token.get() > 1 << 50), "{reply:?}");
 }
 
@@ -43,6 +46,8 @@ async fn a_user_who_may_not_subscribe_or_use_the_key_waits_without_a_reservation
         let notices =
             ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 900, reserves: true }));
 
+        // The waiter finds the lock busy, and leaves no reservation, whose key would contain
+        // `next`.
         send(&store, &lock, acquire(1)).await.unwrap();
         send_with_notices(&store, &lock, watch(2), &notices).await;
         let reply = send_with_notices(&store, &lock, acquire(2), &notices).await;

@@ -34,7 +34,8 @@ impl Host {
         Self { lock, port, socket: None, number: 0, round_trips: vec![], errors: String::new() }
     }
 
-    /// Polls until an event, or else reads once.
+    /// Runs the lock's actions, and returns its next event. If it waits instead, this sends its
+    /// bytes, reads once from the socket and returns `None`.
     #[expect(clippy::unwrap_in_result, reason = "a test may panic")]
     fn step(&mut self) -> Option<Event> {
         let mut unsent = Vec::new();
@@ -68,7 +69,8 @@ impl Host {
         None
     }
 
-    /// Releases the lock once it is granted. Returns whether it was.
+    /// Runs the lock until it closes, and releases it once it is granted. Returns whether it was
+    /// granted.
     fn finish(&mut self) -> bool {
         let mut is_granted = false;
         while self.step() != Some(Event::Closed) {
@@ -80,7 +82,8 @@ impl Host {
         is_granted
     }
 
-    /// Returns the round trips of an acquire and its release, or `None` if it is denied.
+    /// Acquires and releases the lock `user:{id}`. Returns the number of round trips that this
+    /// took, or `None` if the lock was not granted.
     fn lock_once(&mut self, id: u8) -> Option<usize> {
         self.lock.acquire_named(NOW, format!("user:{id}"), [id; 16], Wait::Once).unwrap();
         let is_granted = self.finish();
@@ -93,16 +96,21 @@ impl Host {
 fn round_trips_of_a_first_a_kept_and_a_later_connection() {
     let server = start(&[]).unwrap();
     Host::new(server.port(), Options::new(), false).lock_once(9).unwrap(); // Loads the scripts.
+    // `first` is the number of round trips that the first handshake takes under this ACL rule.
     for (rule, first) in [("+info", 1), ("-config", 2), ("-@dangerous", 1)] {
         cli(&server, &["ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", rule]).unwrap();
         for has_wake_ups in [false, true] {
             let options = Options::new().login("app", "secret").database(2);
             let mut host = Host::new(server.port(), options, has_wake_ups);
+
+            // An acquire and its release take two round trips, after the handshake if there is one.
             assert_eq!(
                 [host.lock_once(1), host.lock_once(2)],
                 [Some(first + 2), Some(2)],
                 "{rule}"
             );
+
+            // The handshake of a later connection takes one round trip.
             host.lock.closed(NOW, host.number);
             assert_eq!(host.lock_once(3), Some(1 + 2), "{rule}");
         }
@@ -121,6 +129,9 @@ fn unsafe_servers_are_refused_under_restricted_acls() {
     let login = Options::new().login("app", "secret");
     assert_refused(primary.port(), login, "WRONGPASS");
     assert_refused(start_sentinel(&primary).unwrap().port(), Options::new(), "a Sentinel");
+
+    // Try each unsafe server with and without `HELLO`, and under ACL rules that hide its settings.
+    // Empty `args` stand for a cluster node.
     for (args, cause) in [
         (&["--maxmemory-policy", "allkeys-lru"][..], "allkeys-lru"),
         (&["--replicaof", "127.0.0.1", &primary.port().to_string()], "server is a replica"),

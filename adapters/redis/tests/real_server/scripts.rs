@@ -42,6 +42,7 @@ fn substitutes() {
 fn run_cases(name: &str) {
     let path = format!("{}/tests/real_server/scripts/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     let mut cases = fs::read_to_string(path).unwrap();
+    // Expand the placeholders for nonces and client IDs.
     for digit in ["a", "b", "c", "d", "1", "2"] {
         cases = cases.replace(&format!("${digit}"), &digit.repeat(32));
         cases = cases.replace(&format!("%{digit}"), &digit.repeat(16));

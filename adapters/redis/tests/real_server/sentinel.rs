@@ -13,7 +13,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::{asking::*, support::Server};
 
-/// Failovers happen only when a test asks for one.
+/// Starts a primary (`servers[0]`), its replica (`servers[1]`) and a Sentinel. The Sentinel's
+/// timeout is so long that a failover happens only when a test asks for one.
 fn group() -> Group {
     Group::start(&[], Duration::from_secs(600)).unwrap()
 }
@@ -49,6 +50,8 @@ async fn a_replaced_primary_is_left_and_wake_ups_come_from_the_new_one() {
     let group = fail_over(group).await;
     next_hint(&mut hints).await;
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+
+    // Discard the wake-ups so far. A release on the new primary must cause another.
     while hints.try_recv().is_ok() {}
     let other = connect(format!("redis://127.0.0.1:{}", group.servers[1].port())).await;
     assert_eq!(send(&other, &lock, release(1)).await.unwrap(), Reply::Released);
@@ -66,6 +69,7 @@ async fn a_request_to_a_hung_primary_ends_when_it_is_replaced() {
     until_replicated(&group, "nightly").await;
     group.servers[0].freeze();
 
+    // The renewal hangs on the frozen primary, until the failover ends its connection.
     let hung = send_with_timeout(&store, &lock, renew(1), Duration::from_secs(120));
     let (hung, _group) = tokio::join!(hung, fail_over(group));
     let error = hung.unwrap_err();
@@ -84,7 +88,7 @@ async fn dead_hung_and_outdated_sentinels_are_passed_over() {
     let hung = start_sentinel(old).unwrap();
     dead.kill();
     hung.freeze();
-    // It never hears of the failover, because it monitors a server outside the group.
+    // This Sentinel never hears of the failover, because it monitors a server outside the group.
     let elsewhere = Server::start(&[]);
     let outdated = start_sentinel(&elsewhere).unwrap();
     let group = fail_over(group).await;
@@ -92,7 +96,8 @@ async fn dead_hung_and_outdated_sentinels_are_passed_over() {
     let hosts =
         [&dead, &hung, &outdated, &group.sentinel].map(|s| format!("127.0.0.1:{}", s.port()));
     let store = connect(format!("redis+sentinel://{}/watched/3", hosts.join(","))).await;
-    // On a busy machine the newest answer may be late, and is then followed within a poll.
+    // The store must end up writing to database 3 of the new primary. On a busy machine, the
+    // up-to-date Sentinel may answer late, and the store then follows it at its next poll.
     let follows = async {
         while cli(&group.servers[1], &["-n", "3", "DBSIZE"]).unwrap() == "0" {
             let _ = send(&store, &name("nightly"), acquire(1)).await;
@@ -112,6 +117,8 @@ async fn a_sentinel_has_its_own_login_or_that_of_the_primary() {
     let url =
         |port, query| format!("redis+sentinel://:data-secret@127.0.0.1:{port}/watched?{query}");
     let login = "sentinel_username=finder&sentinel_password=own-secret";
+
+    // The Sentinels have their own login, the primary's password, and no password.
     for (token, url) in
         (1..).zip([url(own.port(), login), url(same.port(), ""), url(open.port(), "")])
     {
@@ -121,6 +128,7 @@ async fn a_sentinel_has_its_own_login_or_that_of_the_primary() {
         assert!(!format!("{store:?}").contains("secret"));
     }
 
+    // The error for a missing Sentinel login names the option, but no password.
     let error = RedisStore::connect(&url(own.port(), "")).await.unwrap_err();
     let text = error.to_string();
     assert_eq!(error.kind(), ErrorKind::Authentication, "{text}");

@@ -49,6 +49,8 @@ async fn proxy(shards: &[Server; 2], info: &'static str, direct: usize) -> Strin
     url
 }
 
+/// Serves one client as a sharding proxy does. The last byte of a script's first key selects the
+/// shard.
 async fn route(mut client: TcpStream, mut shards: Vec<TcpStream>, info: &str) -> Option<()> {
     let mut received = Vec::new();
     loop {
@@ -69,6 +71,7 @@ async fn route(mut client: TcpStream, mut shards: Vec<TcpStream>, info: &str) ->
     }
 }
 
+/// Reads one whole RESP value, and leaves any bytes after it in `received`.
 async fn read_value(stream: &mut TcpStream, received: &mut Vec<u8>) -> Option<Vec<u8>> {
     loop {
         if let Some((_, length)) = resp::decode(received).ok()? {
@@ -82,6 +85,8 @@ async fn send_together(store: &RedisStore, locks: &[LockName], request: RequestK
     join_all(locks.iter().map(async |lock| send(store, lock, request).await.unwrap())).await
 }
 
+/// Acquires locks one by one, and checks that simultaneous requests find them. A batch would go to
+/// one shard, and so miss the locks on the other.
 async fn check_each_lock_stays_on_its_shard(store: &RedisStore) {
     let locks = locks(COUNT);
     for lock in &locks {
@@ -112,8 +117,10 @@ async fn batches_end_when_a_new_connection_leads_to_a_proxy() {
     let shards = shards().await;
     let store = connect(proxy(&shards, UNKNOWN_COMMAND, 1).await).await;
     assert!(store.renewals().is_some());
+
+    // Only the first connection was direct. The one that replaces it leads to the proxy.
     run(&shards[0], "CLIENT KILL TYPE normal").await;
-    // This one may still be sent on the old connection.
+    // This request may still be sent on the old connection, so its result is ignored.
     drop(send(&store, &name("other"), release(1)).await);
     check_each_lock_stays_on_its_shard(&store).await;
 }

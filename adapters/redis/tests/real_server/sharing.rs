@@ -30,7 +30,9 @@ fn query<T: redis::FromRedisValue>(connection: &mut Connection, words: &[&str]) 
     redis::cmd(words[0]).arg(&words[1..]).query(connection).unwrap()
 }
 
-/// The scripts run with a fixed `TIME`. The key's expiry is noted instead of set.
+/// Runs the scripts on each test vector in `readers.tsv`, with a fixed `TIME`. The key `L` is the
+/// lock with its list of readers, `C` is the token counter and `Q` the queue. The lock's expiry is
+/// written to the key `E` instead of being set.
 #[test]
 fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
     let server = Server::start(&[]);
@@ -46,11 +48,13 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
         };
         let millis = |micros: &str| micros.parse::<u64>().unwrap().div_ceil(1000).to_string();
 
+        // Store the initial list. In the vectors, `-` means that there is none.
         query::<()>(connection, &["FLUSHALL"]);
         if stored != "-" {
             query::<()>(connection, &["SET", "L", stored]);
         }
 
+        // A request is a verb, its subject, and optionally a TTL and the next token.
         let request: Vec<_> = request.split(' ').collect();
         let term = request.get(2).map_or_else(String::new, |term| millis(term));
         if let Some(next) = request.get(3) {
@@ -62,6 +66,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             verb => (Script::SHARED, [verb, request[1], &term]),
         };
 
+        // Run the script with `TIME` and `PEXPIREAT` replaced.
         let (seconds, micros) = now.split_at(now.len() - 6);
         let source = format!(
             "local try = redis.pcall
@@ -75,6 +80,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
         let reply: String =
             query(connection, &[&["EVAL", &source, "3", "L", "C", "Q"], &args[..]].concat());
 
+        // Translate the vector's outcome to the script's reply.
         let (outcome, value) = outcome.split_once(' ').unwrap_or((outcome, ""));
         let expected = match (outcome, request[0]) {
             ("joined" | "listed", _) => format!("granted {value}"),
@@ -86,6 +92,7 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             _ => outcome.to_owned(),
         };
 
+        // Check the reply, the list and the expiry. `=` means that the list is unchanged.
         assert_eq!(if reply.starts_with("freed ") { "freed" } else { &reply }, expected, "{name}");
         let mut get =
             |key| query::<Option<String>>(connection, &["GET", key]).unwrap_or_else(|| "-".into());
@@ -102,11 +109,13 @@ async fn a_release_wakes_a_writer_and_every_reader() {
         let lock = name(format!("a{options}"));
         let holder = connect(server.url() + &options.replace("?queue=fair", "")).await;
         send(&holder, &lock, acquire(1)).await.unwrap();
+
+        // Three readers and one writer watch the lock.
         let mut woken = Vec::new();
-        for byte in 2..5 {
+        for attempt in 2..5 {
             let (notices, hints) = hints();
             assert_eq!(
-                send_shared_with(&store, &lock, watch(byte), &notices).await,
+                send_shared_with(&store, &lock, watch(attempt), &notices).await,
                 Reply::Watching
             );
             woken.push(hints);
@@ -114,6 +123,7 @@ async fn a_release_wakes_a_writer_and_every_reader() {
         let (notices, hints) = hints();
         send_with_notices(&holder, &lock, watch(5), &notices).await;
         woken.push(hints);
+
         send(&holder, &lock, release(1)).await.unwrap();
         for hints in &mut woken {
             next_hint(hints).await;
@@ -122,16 +132,20 @@ async fn a_release_wakes_a_writer_and_every_reader() {
 }
 
 #[tokio::test]
-async fn a_queued_writer_holds_off_new_readers_and_follows_the_last_one() {
+async fn queued_writer_blocks_new_readers_and_follows_the_last_one() {
     let server = Server::start(&[]);
     let store = connect(server.url() + "?queue=fair").await;
     let lock = name("orders");
+
+    // A reader holds the lock, and a writer joins the queue.
     assert_eq!(send_shared(&store, &lock, acquire(1)).await, granted(1, 1));
     let (notices, mut hints) = hints();
     assert!(matches!(
         send_with_notices(&store, &lock, enqueue(2), &notices).await,
         Reply::Enqueued { .. }
     ));
+
+    // A new reader is kept out, and the last reader's release hands the lock to the writer.
     assert!(matches!(send_shared(&store, &lock, acquire(3)).await, Reply::Busy { .. }));
     assert_eq!(send_shared(&store, &lock, release(1)).await, Reply::Released);
     next_hint(&mut hints).await;

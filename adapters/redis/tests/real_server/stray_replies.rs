@@ -1,4 +1,5 @@
-//! A value that answers no command must not give a request the reply to another.
+//! *Stray* replies: values from the server that answer no command. Replies are matched to requests
+//! by their order, so a stray one must not make a request take the reply to another.
 
 use std::{
     sync::{Arc, Mutex},
@@ -25,18 +26,20 @@ const WRONG_TYPES: [&str; 5] = [
     "$-1\r\n",
 ];
 
+/// Values of the right type, whose text is no valid reply to the request.
 const WRONG_TEXTS: [&str; 2] = ["$4\r\njunk\r\n", "$7\r\nrenewed\r\n"];
 
 /// A client, and the proxy through which its replies can be replaced.
 struct Client {
     store: RedisStore,
     proxy: Proxy,
-    /// The first connection's input. While this has it, the server's replies are passed on.
+    /// The sender of bytes to the store's first connection. The server's replies are passed on only
+    /// while this is `Some`.
     input: Arc<Mutex<Option<UnboundedSender<Vec<u8>>>>>,
 }
 
 impl Client {
-    /// With a fair queue, each request is a command of its own.
+    /// Connects with the URL `options`. With `?queue=fair`, each request is a command of its own.
     async fn new(server: &Server, options: &str) -> Self {
         let proxy = server.proxy().await;
         let mut taps = proxy.tap();
@@ -59,12 +62,14 @@ impl Client {
         Self { store: connect(proxy.url() + options).await, proxy, input }
     }
 
-    /// Withholds the server's replies from now on, and returns the sender for others.
+    /// Withholds the server's replies from now on, and returns the sender with which the test
+    /// supplies its own.
     fn take_input(&self) -> UnboundedSender<Vec<u8>> {
         self.input.lock().unwrap().take().unwrap()
     }
 
-    async fn hangs_up(&self) {
+    /// Waits until the store has closed its connections.
+    async fn until_disconnected(&self) {
         let closed = async {
             while self.proxy.open_connections() > 0 {
                 tokio::time::sleep(Duration::from_millis(5)).await;
@@ -99,7 +104,8 @@ async fn check_second_request_is_unknown(server: &Server, stray: &str, reads_fir
     assert_eq!(error.failure(), UNKNOWN, "{stray:?}");
     assert!(error.to_string().contains("no proxy changes replies"), "{error}");
 
-    client.hangs_up().await;
+    // The store closes the connection, and a new one works.
+    client.until_disconnected().await;
     assert_eq!(send(&client.store, &name("free"), release(3)).await.unwrap(), Reply::Gone);
 }
 
@@ -132,7 +138,7 @@ async fn a_grant_is_not_believed_if_a_reply_to_no_command_comes_with_it() {
     let lock = name("held");
     let ((), failure) = tokio::join!(biased; answer, failure(&client.store, &lock, acquire(1)));
     assert_eq!(failure, UNKNOWN);
-    client.hangs_up().await;
+    client.until_disconnected().await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::{asking::*, cluster::until, support::Server};
 
-/// Each way to wait, with its request.
+/// The two ways to wait, by watching and in a fair queue, each as URL options and a request.
 const WAITS: [(&str, RequestKind); 2] = [("", watch(2)), ("?queue=fair", enqueue(2))];
 
 async fn subscribers(server: &Server) -> Vec<String> {
@@ -67,6 +67,8 @@ async fn without_subscriber_waiters_poll_and_report_a_busy_lock() {
                 proxy.refuse(true);
             }
 
+            // The subscriber cannot connect, but the waiter still reports a busy lock and then gets
+            // it.
             let started = Instant::now();
             let error = waiter.acquire_timeout(Duration::from_secs(3)).await.unwrap_err();
             assert!(matches!(error, tenure::AcquireError::Busy(_)), "{options}: {error}");
@@ -77,6 +79,7 @@ async fn without_subscriber_waiters_poll_and_report_a_busy_lock() {
             let (_, next) = tokio::join!(biased; release, waiter.acquire_timeout(TTL));
             next.unwrap().release().await;
 
+            // The store tried to connect the subscriber at most once a second.
             assert_eq!(subscribers(&server).await, [""; 0], "{options}");
             let attempts = proxy.connections() as u64 - 1;
             assert!(attempts <= started.elapsed().as_secs() + 1, "{attempts} connects");
@@ -111,7 +114,8 @@ async fn a_message_in_an_array_wakes_a_waiter() {
     assert_eq!(next_token(&store, &lock).await, 2);
 }
 
-/// A hand-off can arrive at any later time, because it does not share the requests' connection.
+/// A hand-off message can arrive arbitrarily late, because it does not share the requests'
+/// connection. So its TTL must count from before the waiter's first enqueue, not from a repeat.
 #[tokio::test]
 async fn a_hand_off_counts_from_the_first_copy_of_an_enqueue() {
     let server = Server::start(&[]);
@@ -123,6 +127,7 @@ async fn a_hand_off_counts_from_the_first_copy_of_an_enqueue() {
     send_with_notices(&store, &lock, enqueue(2), &notices).await;
     let after_first_copy = tenure_store::Clock::now(&tenure_store::SystemClock::default());
 
+    // Repeat the enqueue twice: once it is refused, and once it succeeds.
     run(&server, "ACL SETUSER default -evalsha -eval").await;
     assert_ne!(failure(&store, &lock, enqueue(2)).await, UNKNOWN);
     run(&server, "ACL SETUSER default +@all").await;
@@ -130,6 +135,7 @@ async fn a_hand_off_counts_from_the_first_copy_of_an_enqueue() {
     send(&store, &lock, release(1)).await.unwrap();
     next_hint(&mut hints).await;
 
+    // The claim is answered from the hand-off message. `as_of` is when its TTL starts.
     let request = RequestKind::Claim { nonce: nonce(2), term: TTL };
     let call = Call { lock: &lock, request, time_left: Some(TTL), notices: &notices };
     let answer = store.execute(call).await.unwrap();

@@ -61,6 +61,7 @@ fn unreachable(outcome: Result<RedisStore, ConnectError>) -> String {
 
 #[tokio::test]
 async fn only_a_trusted_certificate_is_accepted() {
+    // This branch runs in the child process that is started below.
     if let Ok(url) = env::var(URL) {
         let store = RedisStore::connect(&url).await.unwrap();
         let reply = send(&store, &name("nightly"), acquire(1)).await;
@@ -99,10 +100,13 @@ async fn mutual_tls_requires_trusted_client_certificate() {
         let key = certificates.path("app.key");
         format!("{url}?cacert={authority}&cert={cert}&key={key}")
     };
+
+    // A certificate from the server's CA is accepted.
     let store = RedisStore::connect(&url_with_cert(&ours)).await.unwrap();
     let reply = send(&store, &name("nightly"), acquire(1)).await;
     assert!(matches!(reply, Ok(Reply::Granted { .. })), "{reply:?}");
 
+    // A missing certificate is refused, and so is one from another CA.
     let error = unreachable(RedisStore::connect(&format!("{url}?cacert={authority}")).await);
     assert!(error.contains("client certificate"), "{error}");
     unreachable(RedisStore::connect(&url_with_cert(&others)).await);
@@ -115,6 +119,8 @@ async fn the_tls_options_of_other_clients_are_honoured() {
     let port = server.peer_port();
     let authority = certificates.path("authority.pem");
     let by_address = format!("rediss://127.0.0.1:{port}?ssl_ca_certs={authority}");
+
+    // These URLs connect. Those that turn off a check of the certificate cause a warning.
     for (url, warns) in [
         (format!("redis://localhost:{port}?ssl=True&ssl_ca_certs={authority}"), false),
         (format!("rediss://localhost:{port}?ssl_cert_reqs=none"), true),
@@ -124,6 +130,8 @@ async fn the_tls_options_of_other_clients_are_honoured() {
         let findings = &store.guarantees().findings;
         assert_eq!(findings.iter().any(|finding| finding.text.contains("pose as")), warns, "{url}");
     }
+
+    // These fail: the first for the wrong host name, and the second for the untrusted CA.
     for url in [by_address, format!("rediss://localhost:{port}?ssl_check_hostname=false")] {
         assert_eq!(RedisStore::connect(&url).await.unwrap_err().kind(), ErrorKind::Tls, "{url}");
     }

@@ -1,4 +1,4 @@
-//! Hints, which arrive through one subscription per client.
+//! Wake-ups, which arrive through one subscription per client. The API calls them *hints*.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use tenure_store::{Call, LockName, Notices, Store as _};
 
 use crate::{asking::*, support::Server};
 
-async fn start_watch(store: &RedisStore, lock: &LockName, byte: u8, notices: &Notices) {
-    let call = Call { lock, request: watch(byte), time_left: Some(TTL), notices };
+async fn start_watch(store: &RedisStore, lock: &LockName, attempt: u8, notices: &Notices) {
+    let call = Call { lock, request: watch(attempt), time_left: Some(TTL), notices };
     assert_eq!(store.execute(call).await.unwrap().reply, Reply::Watching);
 }
 
@@ -24,6 +24,7 @@ async fn release_wakes_only_watchers_of_that_lock() {
     let (notices_of_other, mut hints_of_other) = hints();
     start_watch(&waiter, &lock, 2, &notices).await;
     start_watch(&waiter, &other, 3, &notices_of_other).await;
+    // Both watches share one subscription.
     assert_eq!(server.raw::<(String, u64)>(&["PUBSUB", "NUMSUB", "__tenure:1:free"]).await.1, 1);
 
     send(&holder, &lock, acquire(1)).await.unwrap();
@@ -38,6 +39,8 @@ async fn release_wakes_only_watchers_of_that_lock() {
     next_hint(&mut hints_of_other).await;
     assert!(hints_of_lock.try_recv().is_err());
 
+    // After an unwatch, a release wakes nobody. The wake-up for the other lock shows that the
+    // earlier message has been handled.
     send(&waiter, &lock, unwatch(2)).await.unwrap();
     send(&holder, &lock, acquire(1)).await.unwrap();
     send(&holder, &lock, release(1)).await.unwrap();
@@ -56,6 +59,8 @@ async fn a_release_that_freed_nothing_wakes_nobody() {
     start_watch(&store, &lock, 2, &notices).await;
     start_watch(&store, &other, 3, &notices).await;
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Gone);
+
+    // Messages arrive in order, so a wake-up from the release would come before this one.
     server.raw::<()>(&["PUBLISH", "__tenure:1:free", "other"]).await;
     next_hint(&mut hints).await;
     assert!(hints.try_recv().is_err());
@@ -87,12 +92,15 @@ async fn a_watch_that_failed_or_was_dropped_is_forgotten() {
     let lock = name("nightly");
     let (notices, mut hints) = hints();
     let call = Call { lock: &lock, request: watch(2), time_left: None, notices: &notices };
+
+    // Drop one watch after its first poll.
     tokio::select! {
         biased;
         _ = store.execute(call) => panic!("answered at the first poll"),
         () = std::future::ready(()) => {}
     }
 
+    // Make another watch fail. The channel closes only when every clone of `notices` is dropped.
     server.kill();
     while store.execute(call).await.is_ok() {
         tokio::task::yield_now().await;

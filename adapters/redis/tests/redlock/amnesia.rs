@@ -1,4 +1,8 @@
 //! Servers that lost their data.
+//!
+//! Each server of a quorum has the membership key `__tenure:1:quorum`, which also holds its token
+//! counters. A server without that key does not vote until it is *readmitted*. Readmission sets its
+//! *floor*, a lower bound for all its counters.
 
 use std::time::Duration;
 
@@ -21,6 +25,7 @@ async fn a_server_that_lost_its_data_does_not_vote_until_it_is_readmitted() {
     let mut last = ours.acquire().await.unwrap().token();
     servers.until_no_keys_are_left().await;
 
+    // The flushed server takes part in no grant, whether the client is old or new.
     flushed.raw::<()>(&["FLUSHALL"]).await;
     for client in [&ours, &other, &servers.lock().await] {
         let guard = client.acquire().await.unwrap();
@@ -31,6 +36,7 @@ async fn a_server_that_lost_its_data_does_not_vote_until_it_is_readmitted() {
         servers.until_no_keys_are_left().await;
     }
 
+    // Readmission sets its floor above the last token, and it votes again.
     store.readmit(&flushed.url(), SHORT_TTL).await.unwrap();
     let floor: u64 = flushed.raw(&["HGET", "__tenure:1:quorum", "floor"]).await;
     assert!(floor > last.get());
@@ -56,6 +62,7 @@ async fn majority_without_latest_token_grants_nothing() {
     let other = servers.lock().await;
     let last = ours.acquire().await.unwrap().token();
     servers.until_no_keys_are_left().await;
+    // Make the third server forget the token, as if it had missed the grant.
     servers[2].raw::<()>(&["HDEL", "__tenure:1:quorum", &slot()]).await;
 
     servers[1].raw::<()>(&["FLUSHALL"]).await;
@@ -81,6 +88,8 @@ async fn after_total_data_loss_new_quorum_forms_and_old_clients_must_reconnect()
     };
     let text = refused().await;
     assert!(text.contains("does not vote") && text.contains("connect again"), "{text}");
+
+    // A new client forms a new quorum, which the old client still refuses.
     servers.store().await;
     let text = refused().await;
     assert!(text.contains("another quorum: connect again"), "{text}");
@@ -96,6 +105,7 @@ async fn readmit_raises_counters_of_restored_server() {
         servers.until_no_keys_are_left().await;
     }
 
+    // Set one counter back from 5 to 2, as a restore from a backup would.
     servers[0].raw::<()>(&["HSET", "__tenure:1:quorum", &slot(), "2"]).await;
     store.readmit(&servers[0].url(), SHORT_TTL).await.unwrap();
     assert_eq!(servers[0].raw::<u64>(&["HGET", "__tenure:1:quorum", "floor"]).await, 6);
@@ -117,6 +127,8 @@ async fn readmit_requires_majority_of_other_servers() {
         let Err(ConnectError::Unsafe(text)) = refused else { panic!("{refused:?}") };
         assert!(text.contains("to start again"), "{text}");
     }
+
+    // A server that is not in the quorum cannot be readmitted.
     let refused = store.readmit("redis://127.0.0.1:1", SHORT_TTL).await;
     assert!(matches!(refused, Err(ConnectError::Invalid(_))), "{refused:?}");
 }

@@ -43,6 +43,7 @@ async fn connect_succeeds_with_minority_down() {
     let guard = lock(store).build().unwrap().acquire().await.unwrap();
     guard.release().await;
 
+    // With two of the three servers down, connecting fails.
     urls[1] = urls[2].clone();
     let unreachable = Redlock::connect(&urls).await;
     assert!(matches!(unreachable, Err(ConnectError::Unreachable(_))), "{unreachable:?}");
@@ -83,10 +84,14 @@ async fn invalid_server_lists_are_refused() {
     let urls = servers.urls();
     assert!(invalid(&[]).await.contains("1 to 9"));
     assert!(invalid(&["http://x".into()]).await.contains("redis://host"));
+
+    // A server must not be named twice, not even with different databases.
     let twice = [urls[0].clone(), urls[1].clone(), urls[0].clone()];
     assert!(invalid(&twice).await.contains("same server"));
     let databases = [0, 1, 2].map(|database| format!("{}/{database}", urls[0]));
     assert!(invalid(&databases).await.contains("same server"));
+
+    // Form the quorum. From now on, a list must also be complete.
     servers.store().await;
     assert!(invalid(&twice).await.contains("same server"));
     assert!(invalid(&urls[..1]).await.contains("name all of them"));

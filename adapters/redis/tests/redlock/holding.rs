@@ -16,6 +16,8 @@ async fn acquire_renew_release_leaves_only_membership() {
     let guard = lock.acquire().await.unwrap();
     assert_eq!(guard.token().get(), 1);
     assert!(guard.remaining().unwrap() <= ttl);
+
+    // Wait for a renewal, which changes the `basis` from which the deadline is computed.
     let mut status = guard.status();
     let Status::Held { basis: first } = status.borrow() else { panic!("not held") };
     let Status::Held { basis: second } = status.changed().await.unwrap() else {
@@ -29,6 +31,8 @@ async fn acquire_renew_release_leaves_only_membership() {
     assert!(guard.release().await.confirmed);
     servers.until_no_keys_are_left().await;
     assert_eq!(lock.store().inspect(lock.name()).await.unwrap(), tenure::Inspection::Free);
+
+    // The membership key never expires, which `TTL` reports as -1.
     for server in servers.iter() {
         assert_eq!(server.raw::<i64>(&["TTL", "__tenure:1:quorum"]).await, -1);
     }
@@ -56,6 +60,8 @@ async fn two_clients_exclude_each_other_and_tokens_rise_across_them() {
 
 #[tokio::test]
 async fn acquire_takes_one_round_with_known_counter_and_otherwise_two() {
+    // Each case is the servers' counter, the last token that the client knows (0 for none), and the
+    // expected number of rounds of requests.
     for (counter, known, rounds) in [(0, 0, 1), (41, 41, 1), (41, 0, 2)] {
         let servers = Servers::start(5);
         let proxies = servers.proxies().await;
@@ -122,6 +128,8 @@ async fn a_plain_redlock_client_excludes_and_is_excluded() {
     let plain = async |server: &crate::support::Server| {
         server.raw::<Option<String>>(&["SET", "nightly", "plain", "NX", "PX", "60000"]).await
     };
+
+    // While the plain client has a majority, Tenure finds the lock busy.
     for server in &servers[..3] {
         assert!(plain(server).await.is_some());
     }
@@ -131,6 +139,7 @@ async fn a_plain_redlock_client_excludes_and_is_excluded() {
         server.raw::<()>(&["DEL", "nightly"]).await;
     }
 
+    // While Tenure holds the lock, the plain client gets no majority.
     let guard = ours.acquire().await.unwrap();
     let mut taken = 0;
     for server in servers.iter() {

@@ -12,12 +12,15 @@ async fn reader_restores_lost_value_on_majority() {
     let leadership = election.campaign("here").await.unwrap();
     election.observe().changed().await.unwrap();
 
+    // Delete the value on two servers and freeze a third, so that at most two that answer have it.
     let key = [key_prefix(b"nightly").as_bytes(), b"nightly"].concat();
     let key = String::from_utf8(key).unwrap();
     for server in &servers[..2] {
         server.raw::<usize>(&["DEL", &key]).await;
     }
     servers[4].freeze();
+
+    // A read finds the value, and writes it back to a majority.
     let seen = election.leader().await.unwrap().unwrap();
     assert_eq!((seen.token, &*seen.value), (leadership.token(), &b"here"[..]));
     let mut copies = 0;

@@ -30,6 +30,7 @@ async fn a_slow_server_is_not_waited_for() {
     let store = Redlock::connect(proxies.iter().map(|proxy| proxy.url())).await.unwrap();
     let ours = lock(store).build().unwrap();
     for _ in 0..3 {
+        // The first proxy holds back its replies during the acquire and the release.
         proxies[0].hold(true);
         let guard = ours.try_acquire().await.unwrap();
         assert!(guard.held().is_some());
@@ -84,6 +85,8 @@ async fn an_acquire_that_is_dropped_leaves_nothing_behind() {
     let servers = Servers::start(5);
     let ours = servers.lock().await;
     servers[..3].iter().for_each(|server| server.freeze());
+
+    // Drop the acquire when it has locked a server, but cannot reach a majority.
     {
         let mut acquiring = std::pin::pin!(ours.acquire());
         tokio::select! {
@@ -105,6 +108,9 @@ async fn a_waiter_in_the_local_queue_finds_the_lock_busy_only_while_a_majority_a
     let urls = servers.urls();
     let store = tenure::connect_with(move || Redlock::connect(urls.clone())).await.unwrap();
     let ours = tenure::Lock::new(store, "nightly").unwrap();
+
+    // The acquire in the `select!` below is first in the local queue, and these wait behind it.
+    // They must report a busy lock with one server dead, and a failure with two.
     let behind = async {
         for (dead, is_busy) in [(0, true), (1, false)] {
             servers[dead].kill();

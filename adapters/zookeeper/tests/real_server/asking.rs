@@ -1,4 +1,7 @@
 //! Helpers that start servers and send requests to a store.
+//!
+//! The tests number their attempts to acquire. An attempt's number is the byte that fills its
+//! nonce, so `enqueue(1)` and `release(1)` belong to one attempt, and `enqueue(2)` is a rival's.
 
 use std::time::Duration;
 
@@ -44,7 +47,8 @@ pub(crate) async fn client(port: u16) -> Client {
     Client::connect(&format!("127.0.0.1:{port}")).await.unwrap()
 }
 
-/// Creates a node that is open to everyone, and returns its `czxid`.
+/// Creates a node that is open to everyone, and returns its `czxid`: the ID of the transaction that
+/// created it.
 pub(crate) async fn create(client: &Client, path: &str, mode: CreateMode) -> i64 {
     let options = mode.with_acls(Acls::anyone_all());
     client.create(path, b"", &options).await.unwrap().0.czxid
@@ -54,34 +58,34 @@ pub(crate) fn name(name: impl AsRef<[u8]>) -> LockName {
     LockName::new(name).unwrap()
 }
 
-pub(crate) const fn nonce(byte: u8) -> Nonce {
-    Nonce::from_bytes([byte; 16])
+pub(crate) const fn nonce(attempt: u8) -> Nonce {
+    Nonce::from_bytes([attempt; 16])
 }
 
-pub(crate) const fn enqueue(byte: u8) -> RequestKind {
-    RequestKind::Enqueue { nonce: nonce(byte), term: TTL }
+pub(crate) const fn enqueue(attempt: u8) -> RequestKind {
+    RequestKind::Enqueue { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn claim(byte: u8) -> RequestKind {
-    RequestKind::Claim { nonce: nonce(byte), term: TTL }
+pub(crate) const fn claim(attempt: u8) -> RequestKind {
+    RequestKind::Claim { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn renew(byte: u8) -> RequestKind {
-    RequestKind::Renew { nonce: nonce(byte), term: TTL }
+pub(crate) const fn renew(attempt: u8) -> RequestKind {
+    RequestKind::Renew { nonce: nonce(attempt), term: TTL }
 }
 
-pub(crate) const fn release(byte: u8) -> RequestKind {
-    RequestKind::Release { nonce: nonce(byte) }
+pub(crate) const fn release(attempt: u8) -> RequestKind {
+    RequestKind::Release { nonce: nonce(attempt) }
 }
 
-pub(crate) const fn watch(byte: u8) -> RequestKind {
-    RequestKind::Watch { nonce: nonce(byte) }
+pub(crate) const fn watch(attempt: u8) -> RequestKind {
+    RequestKind::Watch { nonce: nonce(attempt) }
 }
 
 pub(crate) const RENEWED: Reply = Reply::Renewed { term: TTL };
 
-pub(crate) fn enqueued(byte: u8) -> Reply {
-    Reply::Enqueued { nonce: nonce(byte), term: TTL, retry_after: None }
+pub(crate) fn enqueued(attempt: u8) -> Reply {
+    Reply::Enqueued { nonce: nonce(attempt), term: TTL, retry_after: None }
 }
 
 /// Returns the token of a grant, and panics on any other reply.

@@ -17,12 +17,12 @@ async fn losing_any_server_keeps_lease_queue_and_token_order() {
     let hosts = servers.each_ref().map(|server| format!("127.0.0.1:{}", server.port())).join(",");
     let store = ZooKeeperStore::connect(&format!("zookeeper://{hosts}")).await.unwrap();
     assert_eq!(store.guarantees().failover, Failover::Keeps);
-    // One and a half ticks of 500 ms.
+    // The quantum is the granularity of expiry: here one and a half ticks of 500 ms.
     assert_eq!(store.profile().quantum, Duration::from_millis(750));
 
     // This TTL outlasts any leader election, even on a busy machine.
     let term = Duration::from_secs(120);
-    let enqueue = |byte| RequestKind::Enqueue { nonce: nonce(byte), term };
+    let enqueue = |attempt| RequestKind::Enqueue { nonce: nonce(attempt), term };
     let lock = name("nightly");
     let first = send(&store, &lock, enqueue(1)).await.unwrap();
     let second = send(&store, &lock, enqueue(2)).await.unwrap();
@@ -38,6 +38,8 @@ async fn losing_any_server_keeps_lease_queue_and_token_order() {
         };
         timeout(2 * LONG_TIMEOUT, retries).await.unwrap()
     };
+
+    // Kill and restart the leader, and then another server. Holder and waiter keep their places.
     let leader = servers.iter().position(zookeeper::leads).unwrap();
     for index in [leader, (leader + 1) % 3] {
         servers[index].kill();
@@ -93,7 +95,8 @@ async fn ttl_through_follower_counts_from_earlier_heartbeat() {
     timeout(LONG_TIMEOUT, renewed_for_full_ttl).await.unwrap();
 }
 
-/// T1: whenever the holder's server freezes, the holder stops before another client is granted.
+/// Checks mutual exclusion (T1): whenever the holder's server freezes, the holder stops before
+/// another client is granted.
 #[tokio::test]
 async fn holder_on_frozen_server_stops_before_next_grant() {
     // The leader must not drop its other follower for being slow, or no quorum remains.
@@ -108,9 +111,10 @@ async fn holder_on_frozen_server_stops_before_next_grant() {
     let holder = lock_at(follower.port()).await;
     let waiter = lock_at(other.port()).await;
 
-    for beats in [1, 3] {
+    // Freeze the server at two different moments after the grant.
+    for thirds_of_a_second in [1, 3] {
         let held = timeout(LONG_TIMEOUT, holder.acquire()).await.unwrap().unwrap();
-        tokio::time::sleep(Duration::from_millis(beats * 333)).await;
+        tokio::time::sleep(Duration::from_millis(thirds_of_a_second * 333)).await;
         follower.freeze();
         let next = timeout(LONG_TIMEOUT, waiter.acquire()).await.unwrap().unwrap();
         assert!(held.held().is_none(), "two hold it");
@@ -133,6 +137,7 @@ async fn isolated_server_fails_renewals_and_inspections() {
     assert_ne!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     let client = client(follower.port()).await;
 
+    // Isolate the follower by freezing the other two servers.
     let others = || servers.iter().filter(|server| server.port() != follower.port());
     others().for_each(Server::freeze);
     assert_eq!(client.list_children("/nightly").await.unwrap().len(), 1, "it answers reads");

@@ -38,7 +38,8 @@ async fn stale_write_is_rejected() {
     write_total(&store, 33, b"1").await.unwrap();
     write_total(&store, 33, b"2").await.unwrap();
     assert_eq!(total().await, b"2");
-    // S18: the new holder has installed its token, but has not written yet.
+
+    // Installing a token is enough to reject older ones, even before its holder has written (S18).
     store.fences().unwrap().install(b"orders", token_of(34)).await.unwrap();
     assert_eq!(highest(write_total(&store, 33, b"3").await), 34);
     assert_eq!(total().await, b"2");
@@ -64,7 +65,8 @@ async fn a_check_alone_raises_the_fence() {
     }
 }
 
-/// A follower can answer a read with an old token, and a period's record is read from a rejection.
+/// A follower can answer a read with an old token. But a rejection must report the current one,
+/// because the record of a scheduled job's period is read from a rejection.
 #[tokio::test]
 async fn rejection_of_lowest_token_reports_current_token() {
     let server = server(&[]);
@@ -75,6 +77,7 @@ async fn rejection_of_lowest_token_reports_current_token() {
         async |token| fast.fences().unwrap().install(b"orders", token_of(token)).await.unwrap();
     raise(33).await;
 
+    // Raise the fence while the slow client's read of it is held back.
     proxy.hold(true);
     let late =
         tokio::spawn(async move { slow.fences().unwrap().admit(b"orders", token_of(1)).await });
@@ -91,6 +94,8 @@ async fn fenced_writes_are_atomic() {
     let server = server(&[]);
     let store = store(server.port()).await;
     let client = client(server.port()).await;
+
+    // The delete fails, so the create is not applied either.
     let writes = [Write::create("/a", b"1"), Write::delete("/missing")];
     let Err(FenceError::Store(error)) = store.write(b"orders", token_of(7), &writes).await else {
         panic!("it was written")

@@ -75,6 +75,7 @@ async fn exclude_each_other(layout: &str, patterns: &[&str]) {
     let lock = name("jobs/nightly");
     let mut kazoo = Kazoo::start(port, "/jobs/nightly", patterns);
 
+    // Tenure holds the lock. kazoo waits for it, and a second attempt of Tenure waits behind kazoo.
     let first = token(send(&store, &lock, enqueue(1)).await.unwrap());
     assert_eq!(kazoo.run("try"), "busy");
     kazoo.send_command("take");
@@ -86,11 +87,13 @@ async fn exclude_each_other(layout: &str, patterns: &[&str]) {
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(kazoo.answer(), "taken");
 
+    // While kazoo holds the lock, Tenure sees that and keeps waiting.
     let seen = store.inspect(&lock).await.unwrap();
     let Inspection::Held { token: Some(theirs), holder, .. } = seen else { panic!("{seen:?}") };
     assert_eq!(holder.as_deref(), Some("kazoo"));
     assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
 
+    // kazoo's release wakes a waiter of Tenure.
     let (notices, mut received) = notices();
     send_with_notices(&store, &lock, enqueue(3), &notices).await.unwrap();
     send(&store, &lock, release(2)).await.unwrap();
@@ -121,6 +124,7 @@ async fn curator_layout_interoperates_with_zookeeper_client() {
     let client = client(server.port()).await;
     token(send(&store, &lock, enqueue(1)).await.unwrap());
 
+    // The other client waits behind Tenure's holder.
     let prefix = LockPrefix::new_curator("/nightly", "lock-").unwrap();
     let options = LockOptions::new(Acls::anyone_all());
     let theirs = tokio::spawn(async move {
@@ -132,6 +136,7 @@ async fn curator_layout_interoperates_with_zookeeper_client() {
         tokio::task::yield_now().await;
     }
 
+    // A second attempt of Tenure gets the lock only after the other client has had it.
     assert_eq!(send(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
     assert!(!theirs.is_finished());
     send(&store, &lock, release(1)).await.unwrap();

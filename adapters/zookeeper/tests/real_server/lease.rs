@@ -12,6 +12,7 @@ async fn acquire_renew_release_leaves_no_entries() {
     let store = store(server.port()).await;
     let lock = name("jobs/nightly");
 
+    // Attempt 1 gets the lock, and attempt 2 waits. Both can renew.
     let reply = send(&store, &lock, enqueue(1)).await.unwrap();
     let Reply::Granted { token: first, promise, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(promise, Promise::Term(TTL));
@@ -20,6 +21,7 @@ async fn acquire_renew_release_leaves_no_entries() {
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), RENEWED);
     assert_eq!(send(&store, &lock, renew(2)).await.unwrap(), RENEWED);
 
+    // Each has a node that is named after its nonce.
     let client = client(server.port()).await;
     let mut entries = client.list_children("/jobs/nightly").await.unwrap();
     entries.sort();
@@ -30,6 +32,8 @@ async fn acquire_renew_release_leaves_no_entries() {
             "_c_02020202-0202-0202-0202-020202020202-lock-0000000001",
         ]
     );
+
+    // The token is the transaction that created the node, whose data ends with the process ID.
     let (data, stat) = client.get_data(&format!("/jobs/nightly/{}", entries[0])).await.unwrap();
     assert_eq!(u64::try_from(stat.czxid), Ok(first.get()));
     let seen = store.inspect(&lock).await.unwrap();
@@ -37,6 +41,8 @@ async fn acquire_renew_release_leaves_no_entries() {
     assert!(holder.as_ref().unwrap().ends_with(&format!(":{}", std::process::id())));
     assert_eq!(seen, Inspection::Held { token: Some(first), remaining: None, holder });
 
+    // After the release, attempt 2 claims the lock. `Promise::Place` means that its lease lasts as
+    // long as its queue entry.
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     let reply = send(&store, &lock, claim(2)).await.unwrap();
     let Reply::Granted { token: second, promise, .. } = reply else { panic!("{reply:?}") };
@@ -72,8 +78,8 @@ async fn deleted_node_is_reported_gone() {
     let store = store(server.port()).await;
     let lock = name("nightly");
     let client = client(server.port()).await;
-    for byte in [1, 2, 3] {
-        send(&store, &lock, enqueue(byte)).await.unwrap();
+    for attempt in [1, 2, 3] {
+        send(&store, &lock, enqueue(attempt)).await.unwrap();
     }
     for entry in client.list_children("/nightly").await.unwrap() {
         client.delete(&format!("/nightly/{entry}"), None).await.unwrap();
@@ -103,6 +109,7 @@ async fn tokens_increase_when_sequence_numbers_restart() {
             ["_c_01010101-0101-0101-0101-010101010101-lock-0000000000"]
         );
         send(&store, &lock, release(1)).await.unwrap();
+        // Deleting the lock's node restarts its sequence numbers.
         client.delete("/nightly", None).await.unwrap();
     }
 }
@@ -128,6 +135,7 @@ async fn nested_lock_is_independent_of_its_parent() {
     let store = store(server.port()).await;
     let client = client(server.port()).await;
     let above = name("a");
+    // The nested lock's node is named like an entry in its parent's queue.
     let below = name("a/_c_x-lock-0000000000");
     create(&client, "/a", CreateMode::Persistent).await;
     token(send(&store, &below, enqueue(1)).await.unwrap());

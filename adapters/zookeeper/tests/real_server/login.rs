@@ -58,7 +58,8 @@ async fn existing_chroot_needs_no_permission_on_its_parent() {
     ZooKeeperStore::connect(&url).await.unwrap();
 }
 
-/// Permissions are revoked later. The store must neither invent a grant nor forget an entry.
+/// The permissions are revoked after the store has connected. It must neither invent a grant nor
+/// forget an entry.
 #[tokio::test]
 async fn unreadable_queue_fails_as_unknown() {
     let server = server(&[]);
@@ -72,10 +73,12 @@ async fn unreadable_queue_fails_as_unknown() {
         |permission| [zookeeper_client::Acl::new(permission, zookeeper_client::AuthId::anyone())];
 
     use zookeeper_client::Permission;
+    // The entry can be created, but the queue cannot be read.
     let no_read = acls(Permission::CREATE | Permission::DELETE | Permission::ADMIN);
     client.set_acl("/nightly", &no_read, None).await.unwrap();
     assert_eq!(failure(send(&store, &lock, enqueue(2)).await.unwrap_err()), Failure::Unknown);
 
+    // The entry cannot be created. The error names the permissions create, delete and read.
     let no_create = acls(Permission::READ | Permission::DELETE | Permission::ADMIN);
     client.set_acl("/nightly", &no_create, None).await.unwrap();
     let error = send(&store, &lock, enqueue(3)).await.unwrap_err();
@@ -83,6 +86,7 @@ async fn unreadable_queue_fails_as_unknown() {
     assert_eq!((error.kind(), error.code()), (ErrorKind::Permission, Some("-102")));
     assert_eq!(failure(error), REFUSED);
 
+    // The entry whose outcome was unknown can still be released.
     assert_eq!(send(&store, &lock, release(2)).await.unwrap(), tenure_core::Reply::Released);
     assert_eq!(client.list_children("/nightly").await.unwrap(), [""; 0]);
 }
@@ -134,6 +138,7 @@ async fn sasl_error_names_missing_permission() {
     let error = ZooKeeperStore::connect(&bob).await.unwrap_err().to_string();
     assert!(error.contains("setAcl /locks sasl:USER:cdra"), "{error}");
 
+    // Bob can connect once he has the permissions that he needs.
     let admin = Client::connector().with_sasl(SaslOptions::digest_md5("alice", "s@cret"));
     let admin = admin.connect(&format!("127.0.0.1:{}", server.port())).await.unwrap();
     let acl = Acl::new(

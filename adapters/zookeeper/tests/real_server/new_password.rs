@@ -12,6 +12,7 @@ use crate::asking::*;
 
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// Returns the server's login configuration, in which the user `app` has `password`.
 fn users(password: &str) -> String {
     let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
     format!("Server {{\n  {module} required user_app=\"{password}\";\n}};\n")
@@ -52,6 +53,7 @@ async fn a_lease_is_kept_when_the_password_file_follows_the_server() {
     let (notices, mut received) = notices();
     let (server, store, granted) = hold_during_a_change(&lock, term, &notices).await;
 
+    // Renewals fail while the client still has the old password.
     let renew =
         || send_with_notices(&store, &lock, RequestKind::Renew { nonce: nonce(1), term }, &notices);
     let refused = async {
@@ -61,6 +63,7 @@ async fn a_lease_is_kept_when_the_password_file_follows_the_server() {
     };
     timeout(LONG_TIMEOUT, refused).await.unwrap();
 
+    // With the new password in the file, the same session resumes and keeps its grant.
     fs::write(server.folder().join("password"), "second").unwrap();
     let renewed = async {
         loop {

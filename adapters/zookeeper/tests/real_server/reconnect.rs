@@ -1,4 +1,7 @@
-//! Which session an attempt uses after a reconnect, which may have shortened the old one.
+//! Which session an attempt uses after a reconnect.
+//!
+//! A reconnect negotiates the session's timeout again, and may shorten it. So existing holders and
+//! waiters stay in the old session, and new attempts use a new one.
 
 use std::{fs, time::Duration};
 
@@ -15,6 +18,7 @@ use zookeeper_client::Client;
 
 use crate::asking::*;
 
+/// The server's longest session timeout after its restart.
 const LOWERED_TTL: Duration = Duration::from_secs(40);
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -44,7 +48,8 @@ async fn send_until_answered(
 /// Waits until the client has noticed that the holder's connection is gone.
 async fn until_disconnected(store: &ZooKeeperStore, lock: &LockName) {
     let call = Call { lock, request: renew(1), time_left: Some(PAUSE), notices: &ignore_notices() };
-    // A request that is queued just then waits for the next connection.
+    // A request that is queued at the moment of the disconnect waits for the next connection, so
+    // repeat until one fails.
     while !matches!(timeout(10 * PAUSE, store.execute(call)).await, Ok(Err(_))) {}
 }
 
@@ -93,24 +98,27 @@ async fn the_old_session_lasts_until_its_holders_and_waiters_have_finished() {
     assert_eq!(send(&store, &lock, enqueue(2)).await.unwrap(), enqueued(2));
     let old = owners(&client).await[0];
 
+    // Force a reconnect. The next two attempts then share a new session.
     let connections = proxy.connections();
     proxy.cut();
     while proxy.connections() == connections {
         send_until_answered(&store, &lock, renew(1)).await;
     }
-    for byte in [3, 4] {
-        assert_eq!(send_until_answered(&store, &lock, enqueue(byte)).await, enqueued(byte));
+    for attempt in [3, 4] {
+        assert_eq!(send_until_answered(&store, &lock, enqueue(attempt)).await, enqueued(attempt));
     }
     let mut new = owners(&client).await;
     new.retain(|&owner| owner != old);
     assert!(matches!(new[..], [third, fourth] if third == fourth), "{new:?}");
 
+    // Attempts 1 and 2 keep working in the old session.
     assert_eq!(send_until_answered(&store, &lock, renew(1)).await, RENEWED);
     send_until_answered(&store, &lock, release(1)).await;
     token(send_until_answered(&store, &lock, claim(2)).await);
     assert_eq!(send_until_answered(&store, &lock, renew(2)).await, RENEWED);
     assert!(is_connected(&server, old).await);
 
+    // Once both have released, the old session's connection is closed.
     send_until_answered(&store, &lock, release(2)).await;
     token(send_until_answered(&store, &lock, claim(3)).await);
     let closed = async {
@@ -131,6 +139,7 @@ async fn an_attempt_that_a_reconnect_interrupts_moves_to_a_new_session() {
     token(send(&store, &lock, enqueue(1)).await.unwrap());
     let old = owners(&client).await[0];
 
+    // Cut the connection after the entry of attempt 2 was created, but before the reply arrives.
     proxy.hold(true);
     let created = async {
         while owners(&client).await.len() < 2 {
@@ -149,6 +158,7 @@ async fn an_attempt_that_a_reconnect_interrupts_moves_to_a_new_session() {
     proxy.cut();
     proxy.hold(false);
 
+    // The retry replaces that entry with one in a new session.
     assert_eq!(send_until_answered(&store, &lock, enqueue(2)).await, enqueued(2));
     let owners = owners(&client).await;
     assert_eq!(owners.len(), 2, "its first entry must be removed");

@@ -41,6 +41,7 @@ async fn requests_use_minimal_round_trips() {
     send(&store, &lock, release(9)).await.unwrap();
 
     let connections = proxy.connections();
+    // Each case is a request, and the number of round trips that it takes.
     let expected = [
         (enqueue(1), 2),
         (renew(1), 1),
@@ -67,7 +68,7 @@ async fn requests_use_minimal_round_trips() {
 
 #[tokio::test]
 async fn a_thousand_locks_share_a_session_and_its_renewals() {
-    const VANISHED: usize = 200;
+    const DELETED: usize = 200;
     let server = server(&["maxSessionTimeout=600000"]);
     let proxy = Proxy::start(server.port()).await.unwrap();
     let store = store(proxy.port()).await;
@@ -77,6 +78,7 @@ async fn a_thousand_locks_share_a_session_and_its_renewals() {
     }
 
     let connections = proxy.connections();
+    // Returns the replies, and the number of round trips that they took.
     let renew_all = async || {
         let before = proxy.round_trips();
         let renewals: Vec<_> = locks
@@ -103,21 +105,21 @@ async fn a_thousand_locks_share_a_session_and_its_renewals() {
 
     // Many deleted nodes do not delay the renewals of the remaining ones.
     let client = client(server.port()).await;
-    for number in 0..VANISHED {
+    for number in 0..DELETED {
         let lock = format!("/lock/{number}");
         for place in client.list_children(&lock).await.unwrap() {
             client.delete(&format!("{lock}/{place}"), None).await.unwrap();
         }
     }
     let (replies, trips) = renew_all().await;
-    let (gone, kept) = replies.split_at(VANISHED);
-    assert_eq!(gone, [Reply::Gone; VANISHED]);
-    assert_eq!(kept, vec![renewed; locks.len() - VANISHED]);
-    assert!(trips <= VANISHED / 2, "{trips} round trips");
+    let (gone, kept) = replies.split_at(DELETED);
+    assert_eq!(gone, [Reply::Gone; DELETED]);
+    assert_eq!(kept, vec![renewed; locks.len() - DELETED]);
+    assert!(trips <= DELETED / 2, "{trips} round trips");
     assert_eq!(proxy.connections(), connections);
 }
 
-/// Nothing renews the first of a thousand locks before the last is acquired.
+/// A TTL that lasts until all thousand locks are acquired, because nothing renews them meanwhile.
 const LONG_TTL: Duration = Duration::from_secs(600);
 
 /// Returns an enqueue request whose nonce is derived from the lock's name.
@@ -186,7 +188,8 @@ async fn request_without_connection_fails_as_not_sent() {
     assert!(error.to_string().contains("no connection within"), "{error}");
 }
 
-/// S7, S10: the node of a `create` whose response was lost is found by its nonce.
+/// The node of a `create` whose response was lost is found by its nonce. So an unanswered request
+/// is not taken for a failure (S10), and a late grant is released (S7).
 #[tokio::test]
 async fn entry_with_lost_response_is_found_or_removed() {
     let server = server(&[]);

@@ -26,16 +26,22 @@ async fn the_read_write_locks_of_other_clients_are_respected() {
     let server = server(&[]);
     let store = store(server.port()).await;
     let client = client(server.port()).await;
+
+    // Each case is an attempt's number, the mark in the name of another client's entry, and whether
+    // that entry is a reader's.
     for (byte, mark, shared) in
         [(1, "__rlock__", true), (3, "__READ__", true), (5, "__WRIT__", false)]
     {
         let lock = name(format!("a{byte}"));
         create(&client, &format!("/{lock}"), CreateMode::Persistent).await;
         create(&client, &format!("/{lock}/x{mark}"), CreateMode::EphemeralSequential).await;
+
+        // A reader of Tenure shares the lock only with another reader.
         let reader = read(&store, &lock, enqueue(byte), &ignore_notices()).await;
         assert_eq!(matches!(reader, Reply::Granted { .. }), shared, "{mark}");
         assert_eq!(read(&store, &lock, release(byte), &ignore_notices()).await, Reply::Released);
 
+        // A writer of Tenure waits until the entry is deleted.
         let (notices, mut hints) = notices();
         let writer = send_with_notices(&store, &lock, enqueue(byte + 1), &notices).await.unwrap();
         assert_eq!(writer.reply, enqueued(byte + 1), "{mark}");
@@ -53,10 +59,13 @@ async fn concurrent_readers_pass_the_fence_until_a_later_writer() {
     let writer = |n| Token::new(n).unwrap();
     let reader = |n| ReadToken::new(n).unwrap();
 
+    // After the readers 1 to 7, writer 6 is stale, but the earliest reader may still read.
     let installs = (1..8).map(|number| store.install_read(b"orders", reader(number)));
     join_all(installs).await.into_iter().for_each(Result::unwrap);
     assert!(matches!(store.install(b"orders", writer(6)).await, Err(FenceError::Stale(_))));
     store.admit_read(b"orders", reader(1)).await.unwrap();
+
+    // Writer 8 makes the readers before it stale, but not those after it.
     store.install(b"orders", writer(8)).await.unwrap();
     store.install_read(b"orders", reader(10)).await.unwrap();
     store.admit_read(b"orders", reader(9)).await.unwrap();
@@ -69,7 +78,8 @@ async fn a_listing_walks_the_tree_in_pages() {
     let client = client(server.port()).await;
     create(&client, "/b", CreateMode::Persistent).await;
     let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
-    // In small transactions, because the client leaves a server that is slow to answer.
+    // Create more data nodes than one page covers. Use small transactions, because the client
+    // disconnects from a server that is slow to answer.
     for start in (0..1200).step_by(20) {
         let mut data = client.new_multi_writer();
         for number in start..start + 20 {
@@ -112,18 +122,21 @@ async fn a_lock_that_is_named_like_a_queue_entry_does_not_hold_its_parent() {
 }
 
 #[tokio::test]
-async fn a_persistent_node_is_named_and_not_broken() {
+async fn persistent_node_is_reported_and_not_deleted_by_break() {
     let server = server(&[]);
     let store = store(server.port()).await;
     let client = client(server.port()).await;
     let admin = store.admin().unwrap();
     let lock = name("chain");
     let path = "/chain/block-0000000000";
+
+    // Create application data whose name looks like a queue entry. It blocks the lock.
     create(&client, "/chain", CreateMode::Persistent).await;
     let czxid = create(&client, "/chain/block-", CreateMode::PersistentSequential).await;
     client.set_data(path, b"s3cr3t", None).await.unwrap();
     assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), enqueued(1));
 
+    // The break is refused. The error and the status name the node, but do not reveal its data.
     let token = Token::new(czxid.try_into().unwrap()).unwrap();
     let refused = admin.break_lock(&lock, token).await.unwrap_err().to_string();
     let status = format!("{:?}", admin.status(&lock).await.unwrap());

@@ -1,4 +1,4 @@
-//! Hints, which wake only the next waiter.
+//! Wake-ups, which go only to the next waiter. The API calls them *hints*.
 
 use std::time::Duration;
 
@@ -11,14 +11,17 @@ async fn only_next_waiter_is_woken() {
     let server = server(&[]);
     let store = store(server.port()).await;
     let lock = name("nightly");
+
+    // Attempt 1 holds the lock, and attempts 2 to 4 watch. Attempt N uses the channel at index N -
+    // 1.
     let channels: Vec<_> = (0..4).map(|_| notices()).collect();
     let (notices, mut received): (Vec<_>, Vec<_>) = channels.into_iter().unzip();
-    for (byte, notices) in (1..).zip(&notices) {
-        send_with_notices(&store, &lock, enqueue(byte), notices).await.unwrap();
+    for (attempt, notices) in (1..).zip(&notices) {
+        send_with_notices(&store, &lock, enqueue(attempt), notices).await.unwrap();
     }
-    for byte in 2..=4 {
-        let notices = &notices[usize::from(byte) - 1];
-        let answer = send_with_notices(&store, &lock, watch(byte), notices).await.unwrap();
+    for attempt in 2..=4 {
+        let notices = &notices[usize::from(attempt) - 1];
+        let answer = send_with_notices(&store, &lock, watch(attempt), notices).await.unwrap();
         assert_eq!(answer.reply, Reply::Watching);
     }
 
@@ -28,6 +31,7 @@ async fn only_next_waiter_is_woken() {
     assert_eq!(send(&store, &lock, claim(4)).await.unwrap(), Reply::NotYet { retry_after: None });
     send_with_notices(&store, &lock, watch(4), &notices[3]).await.unwrap();
 
+    // The holder's release wakes only attempt 2.
     send(&store, &lock, release(1)).await.unwrap();
     assert_eq!(next_notice(&mut received[1]).await, Input::Hint);
     token(send(&store, &lock, claim(2)).await.unwrap());
@@ -36,6 +40,7 @@ async fn only_next_waiter_is_woken() {
         "another waiter was woken"
     );
 
+    // Its release wakes attempt 4.
     send(&store, &lock, release(2)).await.unwrap();
     assert_eq!(next_notice(&mut received[3]).await, Input::Hint);
     token(send(&store, &lock, claim(4)).await.unwrap());
@@ -94,11 +99,15 @@ async fn a_waiter_with_a_live_watch_polls_once_per_ttl() {
     for request in [enqueue(1), enqueue(2), watch(2)] {
         send(&store, &lock, request).await.unwrap();
     }
-    // Only a poll or a renewal shows that its own node is gone.
+
+    // Delete the waiter's node, whose sequence number is 1. Only a poll or a renewal can reveal
+    // that.
     let client = client(server.port()).await;
     let nodes = client.list_children("/nightly").await.unwrap();
     let own = nodes.iter().find(|node| node.ends_with('1')).unwrap();
     client.delete(&format!("/nightly/{own}"), None).await.unwrap();
+
+    // Within the TTL, the watch replaces the poll. With a TTL of zero, the poll is due.
     assert_eq!(send(&store, &lock, claim(2)).await.unwrap(), Reply::NotYet { retry_after: None });
     let overdue = RequestKind::Claim { nonce: nonce(2), term: Duration::ZERO };
     assert_eq!(send(&store, &lock, overdue).await.unwrap(), Reply::Gone);
