@@ -1,21 +1,28 @@
-//! The plan for each access (S33, S38, L10), and the names of its locks.
+//! Which locks each kind of access acquires, and what they are named.
+//!
+//! The plans must keep an exclusive holder alone (S33), keep a semaphore within its limit (S38),
+//! and not let writers starve (L10).
 
 use tenure_core::{Access, Arrival, Hold, Role, Turnstile, Waiting};
 
 const WAITING_MODES: [Waiting; 4] =
     [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
 
+/// Returns the access of a semaphore with `limit` permits. With `slots_only`, a permit is only a
+/// slot, without a shared hold on the name.
 const fn permit(limit: u32, slots_only: bool) -> Access {
     Access::Permit { limit, slots_only }
 }
 
 #[test]
 fn readers_and_writers_agree_on_the_turnstile() {
-    for (needed, waiting) in
+    // `needs_turnstile` says whether the store relies on a turnstile to keep readers from starving
+    // writers.
+    for (needs_turnstile, waiting) in
         WAITING_MODES.into_iter().flat_map(|mode| [(false, mode), (true, mode)])
     {
-        let exclusive = |when| Some(Hold::Exclusive { turnstile: needed.then_some(when) });
-        let shared = Some(Hold::Shared { behind_turnstile: needed });
+        let exclusive = |when| Some(Hold::Exclusive { turnstile: needs_turnstile.then_some(when) });
+        let shared = Some(Hold::Shared { behind_turnstile: needs_turnstile });
         for (access, has_slots, hold) in [
             (Access::Exclusive, false, exclusive(Turnstile::WhenReadersHold)),
             (Access::Writer, false, exclusive(Turnstile::AtFirstRefusal)),
@@ -23,7 +30,7 @@ fn readers_and_writers_agree_on_the_turnstile() {
             (permit(3, false), true, shared),
             (permit(3, true), true, None),
         ] {
-            let plan = access.plan(needed, waiting).unwrap();
+            let plan = access.plan(needs_turnstile, waiting).unwrap();
             assert_eq!((plan.slots.is_some(), plan.hold), (has_slots, hold), "{access:?}");
         }
     }
@@ -40,6 +47,8 @@ fn a_semaphore_has_from_1_to_128_slots() {
 
 #[test]
 fn arrival_depends_on_waiting_mode_and_limit() {
+    // `arrival` is what a new waiter does first, and `slot_waiting` is how it then waits for a
+    // slot. Both may change above 8 slots.
     for (waiting, limit, arrival, slot_waiting) in [
         (Waiting::Poll, 8, Arrival::InspectQueue, Waiting::Poll),
         (Waiting::Poll, 9, Arrival::InspectQueue, Waiting::Poll),

@@ -1,5 +1,8 @@
-//! Feeds a `Lease` random inputs. It must never panic, poll endlessly or set a timer in the past,
-//! and must keep S5, S6, S21 and the order of its events. A failure names the run's seed.
+//! Feeds a `Lease` random inputs. A failure names the run's seed.
+//!
+//! The machine must never panic, poll endlessly, set a timer in the past, or report events out of
+//! order. A loss must be final (S5), only a matching reply may grant a lease (S6), and no lease may
+//! be held at or after its deadline (S21).
 
 use core::{panic::AssertUnwindSafe, time::Duration};
 use std::panic::catch_unwind;
@@ -10,6 +13,7 @@ use tenure_core::{
 };
 
 const RUNS: u64 = 4_000;
+/// How many inputs each run has.
 const STEPS: u64 = 150;
 
 /// A SplitMix64 generator.
@@ -47,8 +51,11 @@ struct World {
     random: Random,
     lease: Lease,
     now: Instant,
+    /// Every request that the machine has made.
     requests: Vec<(OpId, RequestKind)>,
+    /// The nonces that random inputs may carry, including one that the machine never used.
     nonces: Vec<Nonce>,
+    /// The number of the current generation, which lasts from one acquire to its `Closed`.
     generation: u32,
     received: Received,
 }
@@ -76,6 +83,8 @@ impl World {
         let ttl = Duration::from_millis(2_000 + random.below(20_000));
         let config =
             LeaseConfig::builder().ttl(ttl).waiting(waiting).assurance(assurance).build().unwrap();
+
+        // No generation has begun, which is the same as the last one being closed.
         let received = Received { closed: true, ..Received::default() };
         Self {
             lease: Lease::new(config, 1),
@@ -102,6 +111,8 @@ impl World {
 
         let input = self.input();
         self.lease.handle(self.now, input);
+
+        // One time in ten, the next input arrives before the machine is polled.
         if self.random.below(10) > 0 {
             self.drain();
         }
@@ -136,6 +147,7 @@ impl World {
                 Input::Failed { op: self.op(), failure }
             }
             9..18 => {
+                // Five replies in six fit their request. One in nine is dated earlier with `as_of`.
                 let (op, plausible) = self.plausible_reply();
                 let reply = if self.random.below(6) == 0 { self.any_reply() } else { plausible };
                 let earlier = Instant::from_micros(self.random.below(self.now.as_micros() + 1));

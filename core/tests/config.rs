@@ -1,4 +1,5 @@
-//! The defaults and the validation of `LeaseConfig` (D7, S24).
+//! The defaults and the validation of `LeaseConfig`. A configuration must leave room for two
+//! renewal attempts (D7), and extreme values must not overflow (S24).
 
 use core::time::Duration;
 
@@ -17,6 +18,7 @@ fn defaults() {
     assert_eq!(config.attempt_timeout(), ms(5_000));
 }
 
+/// `term` is the older name of `ttl`.
 #[test]
 fn ttl_and_term_are_one_setting() {
     let builder = LeaseConfig::builder();
@@ -78,7 +80,8 @@ fn extreme_settings_do_not_overflow() {
     }
 }
 
-/// D1, C3: Fractions of a microsecond round up, or a deadline would be late and a timeout zero.
+/// Fractions of a microsecond round up. Otherwise a deadline could be too late (D1), or a timeout
+/// zero (C3).
 #[test]
 fn fractions_of_a_microsecond_round_up() {
     let tiny = Duration::from_nanos(1);
@@ -132,6 +135,9 @@ fn errors_format_durations_readably() {
 fn worst_case_has_exact_times_and_text() {
     let config = LeaseConfig::builder().ttl(ms(10_000)).build().unwrap();
     let worst = config.worst_case().unwrap();
+
+    // A holder loses 12 ms of its 10 s to drift, the clock's tick and the margin. It is warned one
+    // grace period, 1 s, before that. `takeover` is when a waiter has reclaimed the lock.
     assert_eq!(worst.loss, ms(9_988));
     assert_eq!(worst.warning, ms(8_988));
     assert_eq!(worst.takeover, ms(11_011));
@@ -140,6 +146,7 @@ fn worst_case_has_exact_times_and_text() {
         "if the store stops replying, the holder is warned 8.988s after its last renewal and stops at \
          9.988s; if the holder crashes, a waiter gets the lease at most 11.011s after that renewal"
     );
+
     let session = LeaseConfig::builder().assurance(Assurance::Session).build().unwrap();
     assert_eq!(session.worst_case(), None, "the server decides when a session ends");
 }

@@ -1,6 +1,10 @@
 //! Leader election: campaigning, publishing the leader's value, and observing the leader.
+//!
+//! A leader publishes its value with a `Proclaim` request, and each new value has a higher
+//! *edition*. An observer reads the current leader with a `Look` request. Times are in
+//! milliseconds.
 
-use crate::common::{TTL, config, granted, ms, refused, span, token};
+use crate::common::{INSTANCE, TTL, config, granted, ms, refused, span, token};
 use tenure_core::{
     Drift, Election, ElectionInput, ElectionOutput, Event, Failure, Input, Leader, LossReason,
     NodeReply, NodeRequest, Nonce, OpId, Output, QuorumElection, QuorumElectionInput,
@@ -10,11 +14,15 @@ use tenure_core::{
 /// The pause in milliseconds between two reads of the leader, or before a failed request's retry.
 const PAUSE: u64 = 1_000;
 
+/// The token of the elected leader.
+const TOKEN: u64 = 33;
+
+/// An `Election` with methods that take the current time first.
 struct Machine(Election);
 
 impl Machine {
     fn new() -> Self {
-        Self(Election::new(config().build().unwrap(), 7))
+        Self(Election::new(config().build().unwrap(), INSTANCE))
     }
 
     /// Passes `input` to the election, and returns its outputs. The last one is the `Wait`.
@@ -100,6 +108,7 @@ fn wait(outputs: &[ElectionOutput]) -> Option<u64> {
     wait.map(|wait| wait.as_micros() / 1_000)
 }
 
+/// Returns a leader whose nonce repeats the byte `nonce`, and whose token is `value`.
 fn leader(nonce: u8, value: u64, edition: u32) -> Leader {
     Leader { nonce: Nonce::from_bytes([nonce; 16]), token: token(value), edition }
 }
@@ -107,8 +116,8 @@ fn leader(nonce: u8, value: u64, edition: u32) -> Leader {
 #[test]
 fn leader_retries_publishing_until_acknowledged() {
     let mut machine = Machine::new();
-    let (op, leader) = machine.elect(1_000, 33);
-    assert_eq!((leader.token, leader.edition), (token(33), 1));
+    let (op, leader) = machine.elect(1_000, TOKEN);
+    assert_eq!((leader.token, leader.edition), (token(TOKEN), 1));
 
     // A request with an unknown outcome is repeated after a pause.
     let outputs = machine.at(1_010, Input::Failed { op, failure: Failure::Unknown });
@@ -139,12 +148,16 @@ fn leader_retries_publishing_until_acknowledged() {
 fn new_value_waits_for_the_publish_in_flight() {
     let mut machine = Machine::new();
     assert_eq!(find_proclaim(&machine.at(0, ElectionInput::Proclaim)), None, "not elected yet");
-    let (op, first) = machine.elect(1_000, 33);
+    let (op, first) = machine.elect(1_000, TOKEN);
     assert_eq!(first.edition, 2);
+
+    // Two more values are set while edition 2 is in flight. Only the last, edition 4, is sent.
     assert_eq!(find_proclaim(&machine.at(1_001, ElectionInput::Proclaim)), None);
     assert_eq!(find_proclaim(&machine.at(1_002, ElectionInput::Proclaim)), None);
     let (op, last) = find_proclaim(&machine.at(1_010, ElectionInput::Proclaimed { op })).unwrap();
     assert_eq!(last, Leader { edition: 4, ..first });
+
+    // With nothing in flight, the next value is sent at once.
     assert_eq!(find_proclaim(&machine.at(1_020, ElectionInput::Proclaimed { op })), None);
     let (_, next) = find_proclaim(&machine.at(1_030, ElectionInput::Proclaim)).unwrap();
     assert_eq!(next.edition, 5);
@@ -153,7 +166,7 @@ fn new_value_waits_for_the_publish_in_flight() {
 #[test]
 fn resigning_ends_leadership_before_the_store_replies() {
     let mut machine = Machine::new();
-    let (op, leader) = machine.elect(1_000, 33);
+    let (op, leader) = machine.elect(1_000, TOKEN);
     machine.at(1_010, ElectionInput::Proclaim);
     let outputs = machine.at(1_020, Input::Release);
     assert_eq!(machine.0.held(ms(1_020)), None);
@@ -164,7 +177,7 @@ fn resigning_ends_leadership_before_the_store_replies() {
 #[test]
 fn deposed_leader_publishes_nothing_until_reelected() {
     let mut machine = Machine::new();
-    let (lost, first) = machine.elect(0, 33);
+    let (lost, first) = machine.elect(0, TOKEN);
     let outputs = machine.at(TTL, Input::Tick);
     let event = Event::Lost { reason: LossReason::Expired };
     assert_eq!(outputs[0], ElectionOutput::Lease(Output::Event { generation: 1, event }));
@@ -184,7 +197,7 @@ fn deposed_leader_publishes_nothing_until_reelected() {
 fn observer_reports_each_change_once() {
     let mut machine = Machine::new();
     let mut op = machine.observe(0);
-    let old = leader(1, 33, 1);
+    let old = leader(1, TOKEN, 1);
     let new = leader(2, 34, 1);
     let edited = Leader { edition: 2, ..old };
     let seen = [
@@ -210,7 +223,7 @@ fn observation_expires_with_the_leaders_remaining_ttl() {
     let config = config().drift(Drift::from_ppm(10_000)).quantum(span(5)).build().unwrap();
     let mut machine = Machine(Election::new(config, 7));
     let op = machine.observe(1_000);
-    let reported = Some(leader(1, 33, 1));
+    let reported = Some(leader(1, TOKEN, 1));
     let seen = ElectionInput::Seen { op, leader: reported, remaining: Some(span(3_000)) };
     machine.at(1_900, seen);
     let end = 1_000 + 3_000 - 30 - 5;
@@ -231,7 +244,7 @@ fn observation_expires_with_the_leaders_remaining_ttl() {
 fn observation_without_a_remaining_ttl_uses_the_configured_one() {
     let mut machine = Machine::new();
     let op = machine.observe(0);
-    let reported = Some(leader(1, 33, 1));
+    let reported = Some(leader(1, TOKEN, 1));
     machine.at(10, ElectionInput::Seen { op, leader: reported, remaining: None });
     assert_eq!(machine.0.leader(ms(TTL - 1)), reported);
     assert_eq!(machine.0.leader(ms(TTL)), None);
@@ -250,7 +263,7 @@ fn observer_ignores_stale_and_foreign_replies() {
     machine.at(overdue, Input::Tick);
     let second = find_look(&machine.at(overdue + PAUSE, Input::Tick)).unwrap();
 
-    let old = leader(1, 33, 1);
+    let old = leader(1, TOKEN, 1);
     let new = leader(2, 34, 1);
     assert_eq!(changes(&machine.see(4_000, first, Some(old))), []);
     let other_instance = OpId { instance: 8, ..second };
@@ -274,7 +287,7 @@ fn hint_triggers_a_read_only_for_an_observer() {
 fn observer_forgets_the_leader_when_the_clock_goes_back() {
     let mut machine = Machine::new();
     let op = machine.observe(5_000);
-    machine.see(5_001, op, Some(leader(1, 33, 1)));
+    machine.see(5_001, op, Some(leader(1, TOKEN, 1)));
     let outputs = machine.at(4_000, Input::Tick);
     assert_eq!(changes(&outputs), [None]);
     assert!(find_look(&outputs).is_some());
@@ -284,7 +297,7 @@ fn observer_forgets_the_leader_when_the_clock_goes_back() {
 fn observation_survives_another_input_at_the_same_time() {
     let mut machine = Machine::new();
     let op = machine.observe(5_000);
-    let reported = Some(leader(1, 33, 1));
+    let reported = Some(leader(1, TOKEN, 1));
     machine.see(5_000, op, reported);
     machine.at(5_000, Input::Tick);
     assert_eq!(machine.0.leader(ms(5_000)), reported);
@@ -293,8 +306,8 @@ fn observation_survives_another_input_at_the_same_time() {
 #[test]
 fn an_election_remembers_tokens() {
     let mut machine = Machine::new();
-    machine.0.remember(token(33));
-    assert_eq!(machine.0.highest_token(), Some(token(33)));
+    machine.0.remember(token(TOKEN));
+    assert_eq!(machine.0.highest_token(), Some(token(TOKEN)));
 }
 
 #[test]
@@ -302,7 +315,7 @@ fn leader_whose_ttl_ends_now_is_not_reported() {
     let mut machine = Machine::new();
     let op = machine.observe(0);
     let seen =
-        ElectionInput::Seen { op, leader: Some(leader(1, 33, 1)), remaining: Some(span(100)) };
+        ElectionInput::Seen { op, leader: Some(leader(1, TOKEN, 1)), remaining: Some(span(100)) };
     assert_eq!(changes(&machine.at(100, seen)), []);
 }
 
@@ -315,8 +328,8 @@ fn equivalent_elections_have_equal_canonical_states() {
             machine.see(start, op, None);
             op = find_look(&machine.at(start, Input::Hint)).unwrap();
         }
-        machine.elect(start, 33);
-        machine.see(start, op, Some(leader(1, 33, 1)));
+        machine.elect(start, TOKEN);
+        machine.see(start, op, Some(leader(1, TOKEN, 1)));
         machine.at(start, Input::Hint);
         machine.0.canonical(ms(start + 1))
     };
@@ -345,7 +358,7 @@ fn a_quorum_election_never_reuses_a_request_id() {
 fn resigning_shows_whether_the_lease_was_already_lost() {
     for (reply, lost) in [(Reply::Released, false), (Reply::Gone, true)] {
         let mut machine = Machine::new();
-        machine.elect(0, 33);
+        machine.elect(0, TOKEN);
         let (op, _) = lock_request(&machine.at(10, Input::Release));
         machine.at(20, Input::Reply { op, reply, as_of: None });
         assert_eq!(machine.0.release_found_gone(), lost);
@@ -383,7 +396,7 @@ fn answer(
 #[test]
 fn the_leader_of_a_quorum_proclaims_its_grant_and_resigns() {
     for (released, lost) in [(NodeReply::Released, false), (NodeReply::Gone, true)] {
-        let mut election = QuorumElection::new(config().build().unwrap(), 7);
+        let mut election = QuorumElection::new(config().build().unwrap(), INSTANCE);
         election.remember(token(32));
         assert_eq!(election.highest_token(), Some(token(32)));
 
@@ -396,8 +409,8 @@ fn the_leader_of_a_quorum_proclaims_its_grant_and_resigns() {
         let [_, QuorumElectionOutput::Proclaim { op, leader: proclaimed, .. }] = outputs[..] else {
             panic!("{outputs:?}");
         };
-        assert_eq!(proclaimed, leader(1, 33, 1));
-        assert_eq!(election.held(ms(1)).map(|held| held.token), Some(token(33)));
+        assert_eq!(proclaimed, leader(1, TOKEN, 1));
+        assert_eq!(election.held(ms(1)).map(|held| held.token), Some(token(TOKEN)));
         drive(&mut election, QuorumElectionInput::Proclaimed { op });
 
         let outputs = drive(&mut election, QuorumInput::Release);
@@ -408,10 +421,10 @@ fn the_leader_of_a_quorum_proclaims_its_grant_and_resigns() {
 
 #[test]
 fn an_observer_of_a_quorum_reports_the_leader_that_it_saw() {
-    let mut election = QuorumElection::new(config().build().unwrap(), 7);
+    let mut election = QuorumElection::new(config().build().unwrap(), INSTANCE);
     let outputs = drive(&mut election, QuorumElectionInput::Observe);
     let [QuorumElectionOutput::Look { op, .. }] = outputs[..] else { panic!("{outputs:?}") };
-    let leader = Some(leader(1, 33, 1));
+    let leader = Some(leader(1, TOKEN, 1));
     let remaining = Some(span(TTL));
     drive(&mut election, QuorumElectionInput::Seen { op, leader, remaining });
     assert_eq!(election.leader(ms(1)), leader);
@@ -432,7 +445,7 @@ fn an_observer_looks_again_halfway_through_the_leaders_ttl_but_not_at_once() {
 #[test]
 fn a_leader_publishes_its_value_again_after_an_outage() {
     let mut machine = Machine::new();
-    let (op, leader) = machine.elect(0, 33);
+    let (op, leader) = machine.elect(0, TOKEN);
     machine.at(10, ElectionInput::Proclaimed { op });
     let (op, _) = lock_request(&machine.at(4_000, Input::Tick));
     machine.at(4_000, Input::Failed { op, failure: Failure::NotSent });

@@ -1,4 +1,5 @@
-//! `Fence` and `FenceMap`, which reject stale tokens (T2, S17–S20).
+//! `Fence` and `FenceMap`, which reject a write whose token is lower than the highest seen (T2,
+//! S17–S20).
 
 use tenure_core::{Fence, StaleToken, Token, WriteRefused};
 
@@ -36,6 +37,7 @@ fn install_rejects_the_older_holder_before_the_first_write() {
 
 #[test]
 fn writes_of_one_holder_must_be_in_order() {
+    // The second argument numbers the writes of one holder. It must rise.
     let mut fence = Fence::new();
     fence.admit_in_order(token(1), 10).unwrap();
     for write in [10, 9, 0] {
@@ -43,8 +45,11 @@ fn writes_of_one_holder_must_be_in_order() {
         assert!(matches!(refused, WriteRefused::OutOfOrder(order) if order.last == 10));
     }
     fence.admit_in_order(token(1), 11).unwrap();
+
+    // A newer token starts its own numbers, and makes the old token stale.
     fence.admit_in_order(token(2), 0).expect("a new holder's numbers start again");
     assert!(matches!(fence.admit_in_order(token(1), 99), Err(WriteRefused::Stale(_))));
+
     fence.install(token(2)).unwrap();
     assert!(
         fence.admit_in_order(token(2), 0).is_err(),
@@ -80,6 +85,7 @@ mod map {
 
     #[test]
     fn full_map_rejects_a_new_key_and_evicts_nothing() {
+        // The map has room for two keys, so key 3 does not fit.
         let mut fences = FenceMap::<u8, 2>::new();
         fences.admit(1, token(5)).unwrap();
         fences.install(2, token(6)).unwrap();
@@ -89,6 +95,7 @@ mod map {
         fences.admit(1, token(7)).unwrap();
         assert_eq!(fences.len(), 2);
 
+        // Removing a key makes room.
         fences.remove(&2).unwrap();
         fences.admit(3, token(9)).unwrap();
         assert_eq!(fences.highest(&1), Some(token(7)), "removing a key affects no other");

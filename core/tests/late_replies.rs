@@ -1,4 +1,7 @@
-//! A renewal's reply that is read after its timeout (L21).
+//! A renewal's reply that the driver reads only after the request's timeout.
+//!
+//! If the driver was late but the store was not, the lease should not be lost (L21). For this,
+//! `handle_reply_first` applies the reply before the timeout.
 
 use tenure_core::{Assurance, Basis, Event, Input, LossReason, OpId, Promise, Reply, Wait};
 
@@ -13,13 +16,14 @@ const RENEWED: Reply = Reply::Renewed { term: span(TTL) };
 /// Returns a holder, and its renewal in flight.
 fn renewing() -> (Machine, OpId) {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
 
     let renewal = machine.tick(RENEWAL).request();
     assert_eq!(renewal.respond_by, ms(TIMEOUT));
     (machine, renewal.op)
 }
 
+/// Passes `reply` to `handle_reply_first` at `millis`, and returns the outputs.
 fn reply_first(machine: &mut Machine, millis: u64, op: OpId, reply: Reply) -> Outputs {
     machine.lease.handle_reply_first(ms(millis), Input::Reply { op, reply, as_of: None });
     machine.drain()
@@ -47,6 +51,7 @@ fn late_reply_is_ignored_from_the_grace_period_on() {
     assert!(outputs.events.contains(&Event::Stopping { until: ms(TTL) }), "{outputs:?}");
     assert_deadline(&machine, TTL);
 
+    // At the deadline, the reply cannot prevent the loss.
     let (mut machine, op) = renewing();
     let outputs = reply_first(&mut machine, TTL, op, RENEWED);
     outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
@@ -83,7 +88,7 @@ fn late_reply_does_not_revive_a_session_lock() {
     let mut machine = Machine::new(config().assurance(Assurance::Session));
     let acquire = machine.acquire(0, Wait::Once).request();
     let grant =
-        Reply::Granted { nonce: acquire.nonce(), token: token(1), promise: Promise::Session };
+        Reply::Granted { nonce: acquire.nonce(), token: token(TOKEN), promise: Promise::Session };
     machine.reply(0, acquire.op, grant);
 
     let op = machine.tick(RENEWAL).request().op;

@@ -1,5 +1,9 @@
-//! Unknown outcomes, late grants, releases and the end of a generation (S5–S10, S12, S14, S16,
-//! S29).
+//! Unknown outcomes, late grants, releases and the end of a generation.
+//!
+//! An outcome is *unknown* if a request got no reply, so it may still take effect. A *generation*
+//! lasts from one acquire to its `Closed` event. The main rules are that an unknown attempt is
+//! retried with its nonce or released (S10), and that a grant for an abandoned attempt is released
+//! and never held (S7). See also S5–S9, S12, S14, S16 and S29 in `docs/invariants.md`.
 
 use crate::common::*;
 use tenure_core::{
@@ -12,6 +16,7 @@ fn unknown_acquire_is_retried_for_half_the_ttl_then_released() {
     let first = machine.acquire(0, Wait::Forever).request();
     machine.fail(10, first.op, Failure::Unknown).assert_empty();
 
+    // Every retry also has an unknown outcome, until the machine gives up and sends a release.
     let mut last_retry = 0;
     let (at, release) = loop {
         let (at, outputs) = machine.run();
@@ -25,6 +30,8 @@ fn unknown_acquire_is_retried_for_half_the_ttl_then_released() {
 
     assert!((4_000..6_000).contains(&last_retry), "{last_retry}");
     assert_eq!(release.kind, RequestKind::Release { nonce: first.nonce() });
+
+    // The next attempt has a new nonce.
     let fresh = machine.run().1.request();
     assert!(matches!(fresh.kind, RequestKind::Acquire { .. }));
     assert_ne!(fresh.nonce(), first.nonce());
@@ -51,6 +58,7 @@ fn single_try_with_unknown_outcome_is_denied_and_released() {
         }
     };
     outputs.assert_events(&[Event::Denied { reason: DenyReason::Failed(Failure::Unknown) }]);
+    // That is half the TTL, plus the last attempt's timeout and a pause.
     assert!(at <= 8_500, "{at}");
     assert_eq!(outputs.only_request().kind, RequestKind::Release { nonce: first.nonce() });
 }
@@ -59,12 +67,15 @@ fn single_try_with_unknown_outcome_is_denied_and_released() {
 fn a_late_grant_is_released_and_never_held() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Forever).request();
+
+    // The caller cancels. The release overtakes the acquire, and finds nothing.
     let outputs = machine.at(100, Input::Cancel);
     outputs.assert_events(&[Event::Denied { reason: DenyReason::Cancelled }]);
     let release = outputs.only_request();
     machine.reply(150, release.op, Reply::Gone).assert_events(&[Event::Closed]);
 
-    let outputs = machine.reply(9_000, request.op, granted(request.nonce(), 1, TTL));
+    // The acquire is granted after all, so it needs another release.
+    let outputs = machine.reply(9_000, request.op, granted(request.nonce(), TOKEN, TTL));
     assert!(!machine.held(9_000));
     let release = outputs.request();
     assert_eq!(release.kind, RequestKind::Release { nonce: request.nonce() });
@@ -74,9 +85,11 @@ fn a_late_grant_is_released_and_never_held() {
 #[test]
 fn late_queue_entry_is_released() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
+
+    // The reply is for this machine, but for a request and a nonce that it no longer knows.
     let foreign = Nonce::from_bytes([8; 16]);
-    let op = OpId { instance: 7, generation: 1, sequence: 99 };
+    let op = OpId { instance: INSTANCE, generation: 1, sequence: 99 };
     let reply = Reply::Enqueued { nonce: foreign, term: span(TTL), retry_after: None };
     let outputs = machine.reply(10, op, reply);
     assert_eq!(outputs.request().kind, RequestKind::Release { nonce: foreign });
@@ -89,9 +102,11 @@ fn late_grant_of_the_held_nonce_is_ignored() {
     machine.fail(10, first.op, Failure::Unknown);
     let (at, outputs) = machine.run();
     let second = outputs.request();
-    machine.reply(at, second.op, granted(first.nonce(), 1, TTL));
-    machine.reply(at + 1, first.op, granted(first.nonce(), 1, TTL)).assert_empty();
-    machine.reply(at + 2, second.op, granted(first.nonce(), 1, TTL)).assert_empty();
+    machine.reply(at, second.op, granted(first.nonce(), TOKEN, TTL));
+
+    // The retry was granted. Neither the first request's reply nor a duplicate is released.
+    machine.reply(at + 1, first.op, granted(first.nonce(), TOKEN, TTL)).assert_empty();
+    machine.reply(at + 2, second.op, granted(first.nonce(), TOKEN, TTL)).assert_empty();
     assert!(machine.held(at + 2));
 }
 
@@ -100,7 +115,7 @@ fn late_grant_of_the_current_attempt_is_ignored() {
     let mut machine = Machine::new(config());
     let first = machine.acquire(0, Wait::Forever).request();
     machine.fail(10, first.op, Failure::Unknown);
-    machine.reply(11, first.op, granted(first.nonce(), 1, TTL)).assert_empty();
+    machine.reply(11, first.op, granted(first.nonce(), TOKEN, TTL)).assert_empty();
     assert!(!machine.held(11));
     let (_, outputs) = machine.run();
     assert_eq!(outputs.request().nonce(), first.nonce());
@@ -111,7 +126,9 @@ fn grant_during_its_release_causes_a_second_release() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Forever).request();
     let release = machine.at(100, Input::Cancel).only_request();
-    machine.reply(110, request.op, granted(request.nonce(), 1, TTL)).assert_empty();
+
+    // The grant arrives while the release is in flight, which may have reached the store first.
+    machine.reply(110, request.op, granted(request.nonce(), TOKEN, TTL)).assert_empty();
     let second = machine.reply(120, release.op, Reply::Gone).request();
     assert_eq!(second.kind, RequestKind::Release { nonce: request.nonce() });
     machine.reply(130, second.op, Reply::Released).assert_events(&[Event::Closed]);
@@ -120,7 +137,7 @@ fn grant_during_its_release_causes_a_second_release() {
 #[test]
 fn grant_for_another_instance_is_ignored() {
     let mut machine = Machine::new(config());
-    let op = OpId { instance: 8, generation: 1, sequence: 1 };
+    let op = OpId { instance: INSTANCE + 1, generation: 1, sequence: 1 };
     machine.reply(0, op, granted(Nonce::from_bytes([8; 16]), 1, TTL)).assert_empty();
 }
 
@@ -128,7 +145,7 @@ fn grant_for_another_instance_is_ignored() {
 fn a_grant_that_comes_too_late_to_use_is_released() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Once).request();
-    let reply = granted(request.nonce(), 1, 3_900);
+    let reply = granted(request.nonce(), TOKEN, 3_900);
     // With a TTL of 3.9 s, the grace period of 2 s begins at 1.9 s.
     let outputs = machine.reply(1_900, request.op, reply);
     outputs.assert_events(&[Event::Denied { reason: DenyReason::TooLate }]);
@@ -139,14 +156,14 @@ fn a_grant_that_comes_too_late_to_use_is_released() {
 fn ttl_within_the_grace_period_ends_the_wait() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Forever).request();
-    let outputs = machine.reply(0, request.op, granted(request.nonce(), 1, 2_000));
+    let outputs = machine.reply(0, request.op, granted(request.nonce(), TOKEN, 2_000));
     outputs.assert_events(&[Event::Denied { reason: DenyReason::TooLate }]);
 }
 
 #[test]
 fn replies_to_a_completed_request_change_nothing() {
     let mut machine = Machine::new(config());
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     machine.reply(4_001, renewal.op, Reply::Renewed { term: span(TTL) });
     for reply in [
@@ -168,7 +185,7 @@ fn replies_to_a_completed_request_change_nothing() {
 #[test]
 fn mismatched_reply_to_a_renewal_counts_as_unknown() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     machine.reply(4_001, renewal.op, busy()).assert_events(&[Event::AtRisk]);
     assert!(machine.held(11_999) && !machine.held(12_000));
@@ -179,20 +196,20 @@ fn grant_for_another_nonce_is_released() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Forever).request();
     let foreign = Nonce::from_bytes([8; 16]);
-    let outputs = machine.reply(10, request.op, granted(foreign, 1, TTL));
+    let outputs = machine.reply(10, request.op, granted(foreign, TOKEN, TTL));
     assert!(!machine.held(10));
     assert_eq!(outputs.request().kind, RequestKind::Release { nonce: foreign });
 }
 
-/// D1, S3: `Promise::Place` has no TTL, so in any other reply it must not count as the requested
-/// TTL.
+/// `Promise::Place` means that a grant lasts as long as its queue entry. It has no TTL (D1, S3), so
+/// in a reply to anything but a claim it must not count as the requested TTL.
 #[test]
 fn grant_without_a_ttl_is_valid_only_for_a_claim() {
     for waiting in [Waiting::Poll, Waiting::Queue] {
         let mut machine = Machine::new(config().waiting(waiting));
         let request = machine.acquire(0, Wait::Forever).request();
         let promise = tenure_core::Promise::Place;
-        let reply = Reply::Granted { nonce: request.nonce(), token: token(1), promise };
+        let reply = Reply::Granted { nonce: request.nonce(), token: token(TOKEN), promise };
         machine.reply(10, request.op, reply).assert_empty();
         assert!(!machine.held(10));
         let (_, outputs) = machine.run();
@@ -204,7 +221,7 @@ fn grant_without_a_ttl_is_valid_only_for_a_claim() {
     }
 }
 
-/// S12: A duplicate of the refused request may have run, so one nonce would identify two attempts.
+/// A duplicate of the refused request may have run, so one nonce would identify two attempts (S12).
 #[test]
 fn nonce_of_a_refused_request_is_not_reused() {
     for failure in [Failure::NotSent, refused(false)] {
@@ -215,17 +232,17 @@ fn nonce_of_a_refused_request_is_not_reused() {
         let second = outputs.request();
         assert_ne!(second.nonce(), first.nonce());
         // The network duplicated the first request, and the store executed the copy.
-        let outputs = machine.reply(at, first.op, granted(first.nonce(), 1, TTL));
+        let outputs = machine.reply(at, first.op, granted(first.nonce(), TOKEN, TTL));
         assert_eq!(outputs.request().kind, RequestKind::Release { nonce: first.nonce() });
     }
 }
 
-/// C1: A lease that is released before `Acquired` is polled does not report `Acquired`.
+/// A lease that is released before `Acquired` is polled does not report `Acquired` (C1).
 #[test]
 fn release_discards_an_unpolled_acquired_event() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Once).request();
-    let reply = granted(request.nonce(), 1, TTL);
+    let reply = granted(request.nonce(), TOKEN, TTL);
     machine.push(10, Input::Reply { op: request.op, reply, as_of: None });
     let release = machine.at(20, Input::Release).request();
     let outputs = machine.reply(30, release.op, Reply::Released);
@@ -250,7 +267,7 @@ fn every_attempt_has_a_new_nonce() {
 #[test]
 fn release_is_sent_at_once_and_ends_validity() {
     let mut machine = Machine::new(config());
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     let outputs = machine.at(4_100, Input::Release);
     assert!(!machine.held(4_100));
@@ -264,7 +281,7 @@ fn release_is_sent_at_once_and_ends_validity() {
 #[test]
 fn a_release_cancels_the_renewal_timer() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let release = machine.at(100, Input::Release).request();
     assert_eq!(machine.reply(200, release.op, Reply::Released).wait, None);
 }
@@ -272,7 +289,7 @@ fn a_release_cancels_the_renewal_timer() {
 #[test]
 fn gone_confirms_a_release() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let release = machine.at(100, Input::Release).request();
     let outputs = machine.reply(200, release.op, Reply::Gone);
     outputs.assert_events(&[Event::Released { confirmed: true }, Event::Closed]);
@@ -284,7 +301,7 @@ fn gone_is_a_loss_only_before_the_deadline() {
         [(Reply::Gone, TTL - 1, true), (Reply::Gone, TTL, false), (Reply::Released, TTL - 1, false)]
     {
         let mut machine = Machine::new(config());
-        machine.hold(0, 1);
+        machine.hold(0, TOKEN);
         machine.tick(TTL - 100);
         let release = machine.at(TTL - 50, Input::Release).request();
         let outputs = machine.reply(at, release.op, reply);
@@ -304,7 +321,7 @@ fn gone_is_a_loss_only_for_a_release_that_was_sent_once() {
         (None, false),
     ] {
         let mut machine = Machine::new(config());
-        machine.hold(0, 1);
+        machine.hold(0, TOKEN);
         let first = machine.at(100, Input::Release).request();
         if let Some(failure) = failure {
             machine.fail(110, first.op, failure);
@@ -319,7 +336,7 @@ fn gone_is_a_loss_only_for_a_release_that_was_sent_once() {
 #[test]
 fn gone_is_no_loss_for_the_release_of_another_attempt() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let own = machine.at(100, Input::Release).request();
     machine.fail(101, own.op, Failure::NotSent);
     let foreign = granted(Nonce::from_bytes([9; 16]), 2, TTL);
@@ -336,7 +353,7 @@ fn gone_is_always_a_loss_for_a_session_lock() {
     machine.reply(
         0,
         request.op,
-        Reply::Granted { nonce: request.nonce(), token: token(1), promise },
+        Reply::Granted { nonce: request.nonce(), token: token(TOKEN), promise },
     );
     let release = machine.at(2 * TTL, Input::Release).request();
     machine.reply(2 * TTL, release.op, Reply::Gone);
@@ -347,7 +364,7 @@ fn gone_is_always_a_loss_for_a_session_lock() {
 fn failed_release_is_retried_for_one_ttl() {
     for failure in [Failure::Unknown, Failure::NotSent, refused(false), refused(true)] {
         let mut machine = Machine::new(config());
-        let nonce = machine.hold(0, 1);
+        let nonce = machine.hold(0, TOKEN);
         let release = machine.at(100, Input::Release).request();
         machine.fail(110, release.op, failure).assert_empty();
         let (at, outputs) = loop {
@@ -367,7 +384,7 @@ fn failed_release_is_retried_for_one_ttl() {
 #[test]
 fn a_refused_release_is_retried_but_a_refused_acquire_is_not() {
     let mut machine = Machine::new(config().retry_refusals(true));
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let release = machine.at(100, Input::Release).request();
     machine.fail(110, release.op, refused(true)).assert_empty();
     let (at, outputs) = machine.run();
@@ -380,13 +397,13 @@ fn a_refused_release_is_retried_but_a_refused_acquire_is_not() {
     machine.fail(at, request.op, refused(true)).assert_events(&[denied, Event::Closed]);
 }
 
-/// L1, S7: A session lock never expires, so a refused or unanswered release closes the session.
+/// A session lock never expires, so a refused or unanswered release closes the session (L1, S7).
 #[test]
 fn failed_session_release_becomes_a_disconnect() {
     let release = |machine: &mut Machine| {
         let request = machine.acquire(0, Wait::Once).request();
         let promise = tenure_core::Promise::Session;
-        let reply = Reply::Granted { nonce: request.nonce(), token: token(1), promise };
+        let reply = Reply::Granted { nonce: request.nonce(), token: token(TOKEN), promise };
         machine.reply(0, request.op, reply);
         machine.at(100, Input::Release).request()
     };
@@ -425,12 +442,12 @@ fn failed_session_release_becomes_a_disconnect() {
     }
 }
 
-/// L7: An unbounded `retry_after` on a `Disconnect` would keep the generation open.
+/// An unbounded `retry_after` on a `Disconnect` would keep the generation open (L7).
 #[test]
 fn retry_after_delays_a_release_but_not_a_disconnect() {
     let later = |permanent| Failure::Refused { permanent, retry_after: Some(span(3_000)) };
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let release = machine.at(100, Input::Release).request();
     machine.fail(110, release.op, later(false)).assert_empty();
     assert_eq!(machine.run().0, 3_110);
@@ -454,7 +471,7 @@ fn session_loss_ends_its_pending_release() {
     let request = machine.acquire(0, Wait::Once).request();
     let nonce = request.nonce();
     let promise = tenure_core::Promise::Session;
-    machine.reply(0, request.op, Reply::Granted { nonce, token: token(1), promise });
+    machine.reply(0, request.op, Reply::Granted { nonce, token: token(TOKEN), promise });
     machine.at(100, Input::Release).request();
     machine.at(110, Input::SessionLost { nonce: Nonce::from_bytes([9; 16]) }).assert_empty();
     let outputs = machine.at(120, Input::SessionLost { nonce });
@@ -464,7 +481,7 @@ fn session_loss_ends_its_pending_release() {
 #[test]
 fn released_lease_never_reports_lost() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     machine.at(11_999, Input::Release).request();
     for now in (12_000..60_000).step_by(500) {
         let outputs = machine.tick(now);
@@ -476,8 +493,8 @@ fn released_lease_never_reports_lost() {
 fn release_preempts_a_hanging_cleanup() {
     let mut machine = Machine::new(config());
     let foreign = Nonce::from_bytes([8; 16]);
-    let nonce = machine.hold(0, 1);
-    let op = OpId { instance: 7, generation: 1, sequence: 99 };
+    let nonce = machine.hold(0, TOKEN);
+    let op = OpId { instance: INSTANCE, generation: 1, sequence: 99 };
     let hung = machine.reply(10, op, granted(foreign, 9, TTL)).request();
     assert_eq!(hung.kind, RequestKind::Release { nonce: foreign });
     let release = machine.at(20, Input::Release).request();
@@ -492,9 +509,9 @@ fn release_preempts_a_hanging_cleanup() {
 #[test]
 fn at_most_three_cleanups_are_kept_and_each_is_sent() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     for foreign in 0..50 {
-        let op = OpId { instance: 7, generation: 1, sequence: 1_000 + u32::from(foreign) };
+        let op = OpId { instance: INSTANCE, generation: 1, sequence: 1_000 + u32::from(foreign) };
         let reply = granted(Nonce::from_bytes([foreign; 16]), 1, TTL);
         machine.push(1, Input::Reply { op, reply, as_of: None });
     }
@@ -511,14 +528,14 @@ fn at_most_three_cleanups_are_kept_and_each_is_sent() {
     panic!("the releases never end");
 }
 
-/// L7: Two hanging releases must not starve a third.
+/// Two hanging releases must not starve a third (L7).
 #[test]
 fn unanswered_cleanups_are_retried_in_rotation() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Once).request();
     machine.reply(0, request.op, busy());
     for foreign in 1..4 {
-        let op = OpId { instance: 7, generation: 1, sequence: 1_000 + u32::from(foreign) };
+        let op = OpId { instance: INSTANCE, generation: 1, sequence: 1_000 + u32::from(foreign) };
         let reply = granted(Nonce::from_bytes([foreign; 16]), 1, TTL);
         machine.push(1, Input::Reply { op, reply, as_of: None });
     }
@@ -535,11 +552,11 @@ fn unanswered_cleanups_are_retried_in_rotation() {
 #[test]
 fn requested_release_is_never_evicted() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let release = machine.at(10, Input::Release).request();
     machine.fail(11, release.op, Failure::NotSent);
     for foreign in 0..50 {
-        let op = OpId { instance: 7, generation: 1, sequence: 1_000 + u32::from(foreign) };
+        let op = OpId { instance: INSTANCE, generation: 1, sequence: 1_000 + u32::from(foreign) };
         let reply = granted(Nonce::from_bytes([foreign; 16]), 1, TTL);
         machine.push(12, Input::Reply { op, reply, as_of: None });
     }
@@ -566,14 +583,14 @@ fn send_time_is_the_last_handle_before_the_poll() {
     machine.push(0, Input::Acquire { entropy: [1; 16], wait: Wait::Once });
     machine.push(700, Input::Tick);
     let request = machine.drain().request();
-    machine.reply(800, request.op, granted(request.nonce(), 1, TTL));
+    machine.reply(800, request.op, granted(request.nonce(), TOKEN, TTL));
     assert!(machine.held(12_699) && !machine.held(12_700));
 }
 
 #[test]
 fn second_acquire_is_denied_and_the_lease_continues() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let outputs = machine.acquire(10, Wait::Forever);
     outputs.assert_events(&[Event::Denied { reason: DenyReason::InUse }]);
     assert!(outputs.requests.is_empty() && machine.held(10));
@@ -582,7 +599,7 @@ fn second_acquire_is_denied_and_the_lease_continues() {
 #[test]
 fn a_closed_machine_starts_a_new_generation() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let release = machine.at(10, Input::Release).request();
     let outputs = machine.acquire(11, Wait::Forever);
     outputs.assert_events(&[Event::Denied { reason: DenyReason::InUse }]);
@@ -610,7 +627,7 @@ fn closed_is_reported_before_a_new_generation_starts() {
 #[test]
 fn cancel_while_holding_releases_and_release_while_waiting_cancels() {
     let mut machine = Machine::new(config());
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let release = machine.at(10, Input::Cancel).request();
     assert_eq!(release.kind, RequestKind::Release { nonce });
 
@@ -647,14 +664,14 @@ fn waiter_remembers_the_holders_token() {
     machine.reply(1, request.op, reply);
     let (at, outputs) = machine.run();
     let request = outputs.request();
-    let outputs = machine.reply(at, request.op, granted(request.nonce(), 1, TTL));
+    let outputs = machine.reply(at, request.op, granted(request.nonce(), TOKEN, TTL));
     assert_eq!(outputs.events[0], Event::TokenWentBack { seen: token(41), got: token(1) });
 }
 
 #[test]
 fn release_after_a_loss_does_nothing() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     let outputs = machine.reply(4_001, renewal.op, Reply::Gone);
     outputs.assert_events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
@@ -669,7 +686,7 @@ fn the_canonical_state_keeps_a_released_leases_deadline_until_it_passes() {
         [TTL - 1, TTL].map(|ttl| {
             let mut machine = Machine::new(config());
             let acquire = machine.acquire(0, Wait::Once).request();
-            machine.reply(0, acquire.op, granted(acquire.nonce(), 1, ttl));
+            machine.reply(0, acquire.op, granted(acquire.nonce(), TOKEN, ttl));
             machine.at(100, Input::Release);
             machine.lease.canonical(ms(now))
         })

@@ -1,4 +1,11 @@
-//! Running a job once per period, with `Schedule` and `PeriodCheck` (S40, S42, S43).
+//! Running a job once per period, with `Schedule` and `PeriodCheck`.
+//!
+//! A job's *record* is the time until which it counts as done, in seconds since the Unix epoch. It
+//! is kept as the token of a fence, so it only rises. A check reads or writes it with a `Raise`
+//! step, and raising it to 1 serves as a read.
+//!
+//! A run is due exactly if its scheduled time is not before the record (S40, S42), and an
+//! unexpected record causes a warning (S43).
 
 use core::time::Duration;
 
@@ -21,6 +28,7 @@ fn hourly() -> Schedule {
     Schedule::every(secs(HOUR))
 }
 
+/// Returns the start and end of the period at `now`, in seconds.
 fn bounds(schedule: Schedule, now: Duration) -> Result<(u64, u64), ScheduleError> {
     PeriodCheck::new(schedule, now).map(|check| (check.start(), check.end()))
 }
@@ -46,6 +54,7 @@ fn decide(schedule: Schedule, now: Duration, record: u64) -> (PeriodStep, u64) {
 fn a_period_runs_from_one_boundary_to_the_next() {
     for (length, offset) in (1..8).flat_map(|length| (0..20).map(move |offset| (length, offset))) {
         let schedule = Schedule::every(secs(length)).offset(secs(offset));
+        // The expected bounds come from a simple search for the nearest boundaries.
         let is_boundary = |second: &u64| second % length == offset % length;
         for now in 0..30 {
             let start = (0..=now).rev().find(is_boundary).unwrap_or(0);
@@ -59,6 +68,7 @@ fn a_period_runs_from_one_boundary_to_the_next() {
 
 #[test]
 fn invalid_schedules_are_refused() {
+    // Lengths and offsets must be whole seconds, and lengths must not be zero.
     let fraction = span(1_500);
     let zero = Duration::ZERO;
     for (schedule, value) in [
@@ -71,6 +81,7 @@ fn invalid_schedules_are_refused() {
         assert_eq!(bounds(schedule, secs(5)), Err(ScheduleError::InvalidDuration(value)));
     }
 
+    // An explicit period must not be empty, must contain its scheduled time, and has no offset.
     let explicit = Schedule::between(secs(10), secs(20));
     for schedule in [
         Schedule::between(secs(10), secs(10)),
@@ -113,6 +124,7 @@ fn a_run_is_due_exactly_if_its_scheduled_time_is_not_before_the_record() {
 
 #[test]
 fn a_success_records_the_end_of_the_period_in_which_the_run_started() {
+    // The run starts in the period from hour 1 to hour 2, and its check ends only at hour 5.
     let mut fence = Fence::new();
     let mut check = PeriodCheck::new(hourly(), secs(HOUR + 5)).unwrap();
     assert_eq!(check.poll(), Raise { seconds: 1 });
@@ -120,6 +132,7 @@ fn a_success_records_the_end_of_the_period_in_which_the_run_started() {
     check.handle(secs(5 * HOUR), Some(9 * HOUR));
     assert_eq!(check.poll(), Run, "a decision is final");
 
+    // The success records hour 2. It also counts as recorded if the record is already higher.
     check.succeeded();
     assert_eq!(check.poll(), Raise { seconds: 2 * HOUR });
     for higher in [None, Some(3 * HOUR)] {
@@ -144,6 +157,7 @@ fn a_run_that_was_recorded_first_is_not_recorded_again() {
 #[test]
 fn a_record_that_rises_during_the_check_stops_the_run() {
     let mut check = PeriodCheck::new(hourly().no_retry(), secs(HOUR)).unwrap();
+    // The first reply shows no record. Before the second, another client has recorded hour 3.
     check.handle(secs(HOUR), None);
     assert_eq!(check.poll(), Raise { seconds: 2 * HOUR });
     check.handle(secs(HOUR), Some(3 * HOUR));

@@ -1,4 +1,8 @@
-//! Waiting in the store's queue: the queue entry and the claim (S27, L3).
+//! Waiting in the store's queue.
+//!
+//! A waiter creates its queue *entry* with `Enqueue`, and renews it like a lease. It sends a
+//! `Claim` to ask whether it is first. An `Input::Hint` is a wake-up: it prompts a claim, but never
+//! grants the lock (S27). The waiter also polls, in case wake-ups are lost (L3).
 
 use crate::common::*;
 use tenure_core::{
@@ -15,10 +19,14 @@ fn join_queue(machine: &mut Machine) -> Request {
     let enqueue = machine.acquire(0, Wait::Forever).request();
     assert!(matches!(enqueue.kind, RequestKind::Enqueue { .. }));
     let reply = Reply::Enqueued { nonce: enqueue.nonce(), term: span(TTL), retry_after: None };
+
+    // The first claim is refused, so the waiter watches for wake-ups.
     let claim = machine.reply(10, enqueue.op, reply).request();
     assert!(matches!(claim.kind, RequestKind::Claim { .. }));
     let watch = machine.reply(20, claim.op, Reply::NotYet { retry_after: None }).request();
     assert!(matches!(watch.kind, RequestKind::Watch { .. }));
+
+    // It claims again, in case the lock was freed before the watch began.
     let claim = machine.reply(30, watch.op, Reply::Watching).request();
     machine.reply(40, claim.op, Reply::NotYet { retry_after: None }).assert_empty();
     enqueue
@@ -42,16 +50,16 @@ fn next_entry_renewal(machine: &mut Machine) -> (u64, Request) {
 
 /// Returns a grant that lasts as long as the queue entry.
 fn claimed(nonce: Nonce) -> Reply {
-    Reply::Granted { nonce, token: token(1), promise: Promise::Place }
+    Reply::Granted { nonce, token: token(TOKEN), promise: Promise::Place }
 }
 
 #[test]
 fn an_empty_queue_grants_in_one_exchange() {
     let mut machine = Machine::new(queue_config());
     let enqueue = machine.acquire(0, Wait::Forever).request();
-    let outputs = machine.reply(10, enqueue.op, granted(enqueue.nonce(), 1, TTL));
+    let outputs = machine.reply(10, enqueue.op, granted(enqueue.nonce(), TOKEN, TTL));
     outputs.assert_events(&[Event::Acquired {
-        token: token(1),
+        token: token(TOKEN),
         basis: Basis::Term { until: ms(TTL) },
     }]);
 }
@@ -77,7 +85,9 @@ fn claim_does_not_restart_the_ttl() {
     // The deadline counts from the `Enqueue`, the last request that set a TTL.
     let until = ms(TTL);
     assert!(
-        outputs.events.contains(&Event::Acquired { token: token(1), basis: Basis::Term { until } })
+        outputs
+            .events
+            .contains(&Event::Acquired { token: token(TOKEN), basis: Basis::Term { until } })
     );
     assert!(!machine.held(TTL));
 }
@@ -94,7 +104,8 @@ fn claimed_lease_counts_from_the_entrys_last_renewal() {
     assert!(machine.held(15_999) && !machine.held(16_000));
 }
 
-/// C2: A claim that is granted during its queue entry's renewal starts no second renewal.
+/// A claim that is granted during its queue entry's renewal starts no second renewal, because only
+/// one may be in flight (C2).
 #[test]
 fn entry_renewal_in_flight_also_renews_the_lease() {
     let mut machine = Machine::new(queue_config());
@@ -109,7 +120,8 @@ fn entry_renewal_in_flight_also_renews_the_lease() {
     assert!(machine.held(15_999) && !machine.held(16_000));
 }
 
-/// S6: The next attempt's nonce has not been requested, so it must not be released.
+/// A claim that is granted too late is released. The next attempt's nonce has not been sent to the
+/// store, so it must not be released too (S6).
 #[test]
 fn late_claim_releases_only_its_own_nonce() {
     let mut machine = Machine::new(queue_config());
@@ -184,7 +196,7 @@ fn single_try_at_a_session_queue_ends_at_the_first_unknown_outcome() {
 fn short_grant_that_is_due_for_renewal_is_claimed_again() {
     let mut machine = Machine::new(queue_config());
     let nonce = join_queue(&mut machine).nonce();
-    let grant = Reply::Granted { nonce, token: token(1), promise: Promise::Term(span(5_000)) };
+    let grant = Reply::Granted { nonce, token: token(TOKEN), promise: Promise::Term(span(5_000)) };
     let claim = machine.at(3_000, Input::Hint).only_request();
     let again = machine.reply(3_000, claim.op, grant).only_request();
     assert!(matches!(again.kind, RequestKind::Claim { .. }) && again.nonce() == nonce);
@@ -197,7 +209,9 @@ fn short_grant_that_is_due_for_renewal_is_claimed_again() {
     let outputs = machine.reply(3_900, claim.op, claimed(nonce));
     let until = ms(TTL);
     assert!(
-        outputs.events.contains(&Event::Acquired { token: token(1), basis: Basis::Term { until } })
+        outputs
+            .events
+            .contains(&Event::Acquired { token: token(TOKEN), basis: Basis::Term { until } })
     );
 }
 
@@ -210,7 +224,7 @@ fn claimed_ttl_is_capped_at_the_entrys_ttl() {
     let claim = machine.at(TTL / 3 + 100, Input::Hint).requests;
     let claim =
         claim.iter().find(|request| matches!(request.kind, RequestKind::Claim { .. })).unwrap();
-    let grant = Reply::Granted { nonce, token: token(1), promise };
+    let grant = Reply::Granted { nonce, token: token(TOKEN), promise };
     let again = machine.reply(TTL / 3 + 100, claim.op, grant).only_request();
     assert!(matches!(again.kind, RequestKind::Claim { .. }));
 }
@@ -219,18 +233,20 @@ fn claimed_ttl_is_capped_at_the_entrys_ttl() {
 fn fresh_short_grant_is_held_and_renewed_early() {
     let mut machine = Machine::new(queue_config());
     let nonce = join_queue(&mut machine).nonce();
-    let grant = Reply::Granted { nonce, token: token(1), promise: Promise::Term(span(5_000)) };
+    let grant = Reply::Granted { nonce, token: token(TOKEN), promise: Promise::Term(span(5_000)) };
     let claim = machine.at(100, Input::Hint).only_request();
     let outputs = machine.reply(100, claim.op, grant);
     let until = ms(5_000);
     assert!(
-        outputs.events.contains(&Event::Acquired { token: token(1), basis: Basis::Term { until } })
+        outputs
+            .events
+            .contains(&Event::Acquired { token: token(TOKEN), basis: Basis::Term { until } })
     );
     // The early renewal leaves most of the time before the grace period for an outage.
     assert!(outputs.wait < Some(ms(600)), "{outputs:?}");
 }
 
-/// C3: The drift of the entry's long TTL must not be subtracted from the short, requested one.
+/// The drift of the entry's long TTL must not be subtracted from the short, requested one (C3).
 #[test]
 fn entry_with_a_very_long_ttl_is_renewed_in_time() {
     let mut machine = Machine::new(queue_config().drift(tenure_core::Drift::from_ppm(1_000)));
@@ -245,7 +261,7 @@ fn entry_with_a_very_long_ttl_is_renewed_in_time() {
     assert!(outputs.requests.iter().any(renews), "{outputs:?}");
 }
 
-/// S1, S2, S3: The send time of one renewal must not be combined with the longer TTL of another.
+/// The send time of one renewal must not be combined with the longer TTL of another (S1, S2, S3).
 #[test]
 fn entry_deadline_comes_from_a_single_renewal() {
     let mut machine = Machine::new(queue_config());
@@ -586,7 +602,7 @@ fn a_single_try_ends_if_the_queue_keeps_losing_its_entry() {
 
 #[test]
 fn a_single_try_ends_if_every_grant_is_too_short() {
-    let (at, reason) = try_once(|nonce| granted(nonce, 1, 1));
+    let (at, reason) = try_once(|nonce| granted(nonce, TOKEN, 1));
     assert!(at < TTL * 2 / 3, "{at}");
     assert_eq!(reason, DenyReason::TooLate);
 }
@@ -611,7 +627,7 @@ fn time_out_after(answers: &[fn(Nonce) -> Reply]) -> Vec<Event> {
 
 #[test]
 fn a_timeout_during_a_hand_off_is_busy_unless_the_grant_stays_short() {
-    let short: fn(Nonce) -> Reply = |nonce| granted(nonce, 1, 1);
+    let short: fn(Nonce) -> Reply = |nonce| granted(nonce, TOKEN, 1);
     let not_yet: fn(Nonce) -> Reply = |_| Reply::NotYet { retry_after: Some(span(TTL)) };
     let denied = |reason| [Event::Denied { reason }];
 

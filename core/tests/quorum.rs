@@ -1,5 +1,9 @@
-//! Acquiring a lock on a majority of nodes: votes, the two phases that choose a token, and the
-//! release of grants that are not kept (S25, D5).
+//! Acquiring a lock on a majority of nodes, and releasing the grants that are not kept.
+//!
+//! A `Lock` request carries a *guess* at the next token. A node accepts the guess if it is above
+//! the node's *counter*, the highest token that it has seen. If no majority accepts, a second round
+//! of `Raise` requests installs a higher token. The lease is held only while a majority supports it
+//! (S25, D5).
 
 use crate::common::{
     TTL, ms,
@@ -15,12 +19,16 @@ use tenure_core::{
 fn a_majority_that_accepts_the_guess_grants_in_one_round() {
     let mut machine = Machine::<5>::new();
     let requests = machine.acquire(0, Wait::Once);
+
+    // Three of the five nodes are needed.
     machine.reply(10, requests[0].op, accepted(&requests[0])).assert_empty();
     machine.reply(20, requests[3].op, accepted(&requests[3])).assert_empty();
     assert!(!machine.held(20));
     let outputs = machine.reply(30, requests[4].op, accepted(&requests[4]));
     assert!(matches!(outputs.events[..], [Event::Acquired { token, .. }] if token == Token::MIN));
     assert!(machine.held(TTL - 1) && !machine.held(TTL), "counted from the send");
+
+    // A fourth vote changes nothing.
     machine.reply(40, requests[1].op, accepted(&requests[1])).assert_empty();
     assert!(machine.held(40));
 }
@@ -46,14 +54,20 @@ fn lease_uses_the_shortest_granted_ttl() {
 fn a_guess_that_is_too_low_costs_a_second_round() {
     let mut machine = Machine::<3>::new();
     let requests = machine.acquire(0, Wait::Once);
+
+    // All nodes grant the lock, but nodes 0 and 2 have the counters 41 and 7, and reject the guess.
     machine.reply(10, requests[0].op, locked(&requests[0], 41)).assert_empty();
     machine.reply(10, requests[1].op, accepted(&requests[1])).assert_empty();
     let outputs = machine.reply(10, requests[2].op, locked(&requests[2], 7));
+
+    // The second round proposes 42, which is above every counter.
     assert!(outputs.events.is_empty());
     assert_eq!(outputs.nodes(), [0, 1, 2]);
     for raise in &outputs.requests {
         assert!(matches!(raise.kind, NodeRequest::Raise { token, .. } if token.get() == 42));
     }
+
+    // Two confirmations are a majority.
     machine.reply(20, outputs.requests[0].op, NodeReply::Raised).assert_empty();
     let outputs = machine.reply(20, outputs.requests[1].op, NodeReply::Raised);
     assert!(matches!(outputs.events[..], [Event::Acquired { token, .. }] if token.get() == 42));
@@ -69,6 +83,8 @@ fn rejected_token_is_raised_again() {
         machine.reply(10, requests[0].op, locked(&requests[0], 41));
         let outputs = machine.reply(10, requests[1].op, locked(&requests[1], 41));
         assert_eq!(outputs.nodes(), [0, 1], "the guess fails whatever the third node replies");
+
+        // At least one node has meanwhile seen 50, so the next round proposes 51.
         machine.reply(20, outputs.requests[0].op, first).assert_empty();
         let outputs = machine.reply(20, outputs.requests[1].op, higher);
         assert_eq!(outputs.nodes(), [0, 1]);
@@ -147,6 +163,7 @@ fn unresponsive_node_delays_a_split_vote_only_briefly() {
     machine.reply(0, requests[1].op, busy(1)).assert_empty();
     let (at, outputs) = machine.run();
     assert_eq!(outputs.nodes(), [0, 2], "the lock is released");
+    // The machine waited for at most a quarter of the silent node's timeout.
     assert!(ms(at * 4) <= requests[2].respond_by, "{at}");
 }
 
@@ -388,7 +405,7 @@ fn cancelled_round_is_released_on_every_node() {
     assert_eq!(outputs.nodes(), [1]);
 }
 
-/// S8, S12: If the next round reused the nonce, a delayed release would free the held lock.
+/// If the next round reused the nonce, a delayed release would free the held lock (S8, S12).
 #[test]
 fn released_nonce_is_not_reused() {
     let mut machine = Machine::<3>::new();
@@ -409,7 +426,7 @@ fn released_nonce_is_not_reused() {
     assert_ne!(nonce_of(&outputs.requests[0]), nonce_of(&first[0]));
 }
 
-/// S7: A node that answers "busy" to a repeated request may still receive the first one.
+/// A node that answers "busy" to a repeated request may still receive the first one (S7).
 #[test]
 fn node_with_an_unanswered_lock_gets_a_release() {
     let mut machine = Machine::<3>::new();
@@ -423,7 +440,7 @@ fn node_with_an_unanswered_lock_gets_a_release() {
     assert_eq!(outputs.nodes(), [0, 1, 2]);
 }
 
-/// S7: An unsent repeat does not undo the node's grant.
+/// An unsent repeat does not undo the node's grant (S7).
 #[test]
 fn locked_node_gets_a_release_even_if_the_repeat_was_not_sent() {
     let mut machine = Machine::<3>::new();
@@ -437,7 +454,7 @@ fn locked_node_gets_a_release_even_if_the_repeat_was_not_sent() {
     assert_eq!(outputs.nodes(), [0, 1, 2]);
 }
 
-/// S7: The reply identifies its node, so the other nodes get no release.
+/// The reply identifies its node, so the other nodes get no release (S7).
 #[test]
 fn a_late_lock_is_released_on_its_node_alone() {
     let mut machine = Machine::<5>::new();
@@ -465,7 +482,7 @@ fn a_cancelled_acquire_does_not_go_on_to_phase_two() {
     );
 }
 
-/// L8, S5: An abandoned attempt sends no lock request, even while an older release is in flight.
+/// An abandoned attempt sends no lock request, even while an older release is in flight (L8, S5).
 #[test]
 fn cancel_withdraws_unpolled_lock_requests() {
     let mut machine = Machine::<3>::new();
@@ -594,8 +611,8 @@ fn equivalent_quorums_have_equal_canonical_states() {
     assert_eq!(states(1_000, 0), states(77_000, 2));
 }
 
-/// S30: Request numbers also encode the node. Unless `canonical` allows for that, a search never
-/// ends.
+/// Request numbers also encode the node. Unless `canonical` allows for that, a search never ends
+/// (S30).
 #[test]
 fn canonical_state_ignores_earlier_requests() {
     let mut machine = Machine::<3>::new();

@@ -1,4 +1,8 @@
-//! A quorum whose driver waits for each result before it polls again: C7, L18.
+//! A quorum whose driver blocks: it waits for each request's result before it polls again.
+//!
+//! That is a legal order of calls (C7), so a healthy majority must still make progress (L18). The
+//! machine calls a node *stalled* after one of its requests has timed out. It asks such a node
+//! last. Lists such as `[1, 2, 0]` are the nodes asked, in order.
 
 use tenure_core::{
     Event, Failure, Instant, NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput, Wait,
@@ -11,16 +15,21 @@ const ACQUIRE: QuorumInput = QuorumInput::Acquire { entropy: [1; 16], wait: Wait
 /// How a node behaves during one run of the driver.
 #[derive(Clone, Copy)]
 enum Node {
+    /// Grants the lock at once.
     Free,
     /// Free, but replies after 300 ms.
     Slow,
+    /// Replies that the lock has another holder.
     Taken,
+    /// Refuses the connection, so the request is not sent.
     Refusing,
+    /// Lets the request time out.
     Silent,
 }
 
 use Node::{Free, Refusing, Silent, Slow, Taken};
 
+/// A quorum of three nodes, its clock, and the events that it has reported with their times.
 struct Driver {
     quorum: Quorum<3>,
     now: Instant,
@@ -96,6 +105,7 @@ fn a_node_that_has_recovered_is_asked_again() {
 fn the_remaining_node_is_locked_and_renewed_after_the_majority() {
     let mut driver = Driver::new();
     assert_eq!(driver.run(ACQUIRE, [Free, Free, Silent]), [0, 1, 2]);
+    // The lease is reported at once. The request to the silent node then times out after 250 ms.
     assert_eq!((driver.events[0].0, driver.now), (ms(0), ms(250)));
     assert_eq!(driver.wake([Free; 3]), [0, 1, 2]);
 }
@@ -125,6 +135,8 @@ fn under_contention_only_a_full_round_waits_for_a_stalled_node() {
     // The first poll is due as soon as the silent node's release has timed out.
     assert_eq!(driver.run(ACQUIRE, nodes), [0, 1, 2, 0, 2, 0, 1, 0]);
     assert_eq!(driver.now, ms(500));
+
+    // Of the next three attempts, only the third asks the silent node 2.
     assert_eq!([(); 3].map(|()| driver.wake(nodes).contains(&2)), [false, false, true]);
 }
 
@@ -140,5 +152,6 @@ fn a_stalled_node_has_the_full_timeout_for_a_release_that_depends_on_it() {
     let mut driver = Driver::new();
     driver.run(ACQUIRE, [Silent, Free, Free]);
     driver.run(QuorumInput::Release, [Slow, Refusing, Free]);
+    // The acquire waited 1,000 ms for the silent node, and its release takes another 300 ms.
     assert_eq!(driver.events[1], (ms(1_300), Event::Released { confirmed: true }));
 }

@@ -1,4 +1,7 @@
-//! A quorum's release and `Closed` while a node is down: L5, L18.
+//! Releasing a quorum's lease while a node is down.
+//!
+//! A majority confirms the release (L5). The `Closed` event, after which the machine can acquire
+//! again, must not wait long for the remaining node (L18).
 
 use tenure_core::{DenyReason, Event, Failure, NodeReply, NodeRequest, QuorumInput, Wait};
 
@@ -22,6 +25,8 @@ fn released_on_a_majority() -> (Machine<3>, Request) {
 fn a_failed_release_is_retried_for_a_ttl_after_closed() {
     let (mut machine, release) = released_on_a_majority();
     assert_eq!(machine.fail(110, release.op, Failure::NotSent).events, [Event::Closed]);
+
+    // Every retry fails too. They stop one TTL after the release began.
     let mut retries = 0;
     while let Some(timer) = machine.drain().wait {
         let now = timer.as_micros().div_ceil(1_000);
@@ -39,7 +44,10 @@ fn a_failed_release_is_retried_for_a_ttl_after_closed() {
 fn a_silent_node_delays_only_the_first_closed_but_is_sent_every_release() {
     let (mut machine, _) = released_on_a_majority();
     let (now, outputs) = machine.run();
+    // The first `Closed` waits for node 2's request to time out, which takes 2,000 ms.
     assert_eq!((now, outputs.events), (2_100, vec![Event::Closed]));
+
+    // In later acquires, node 2 still gets a release, but `Closed` does not wait for it.
     for entropy in 2..9 {
         let acquire = QuorumInput::Acquire { entropy: [entropy; 16], wait: Wait::Once };
         let locks = machine.at(now, acquire).requests;
@@ -56,6 +64,7 @@ fn a_silent_node_delays_only_the_first_closed_but_is_sent_every_release() {
 
 #[test]
 fn in_use_comes_before_closed() {
+    // The last node replies, but a new acquire arrives before `Closed` has been polled.
     let (mut machine, release) = released_on_a_majority();
     let reply = QuorumInput::Reply { op: release.op, reply: NodeReply::Released };
     machine.quorum.handle(ms(120), reply);
@@ -82,8 +91,12 @@ fn the_applications_release_does_not_wait_for_an_older_cleanup() {
     for lock in &locks[..2] {
         machine.reply(0, lock.op, accepted(lock));
     }
+
+    // Node 0 reports a grant for another nonce, which starts a cleanup release on that node.
     let old_lock = Machine::<3>::new().at(0, ACQUIRE).requests[0];
     assert_eq!(machine.reply(10, locks[0].op, accepted(&old_lock)).nodes(), [0]);
+
+    // The application's release goes to every node at once, and the cleanup resumes after it.
     let releases = machine.at(20, QuorumInput::Release);
     assert_eq!(releases.nodes(), [0, 1, 2]);
     let resumed = machine.reply(30, releases.requests[0].op, NodeReply::Released);
@@ -94,6 +107,8 @@ fn the_applications_release_does_not_wait_for_an_older_cleanup() {
 fn closed_waits_until_a_majority_is_clean() {
     let mut machine = Machine::<3>::new();
     let locks = machine.acquire(0, Wait::Once);
+
+    // Node 0 is taken. Nodes 1 and 2 may have granted the lock, so they need releases.
     machine.reply(10, locks[0].op, busy(1));
     machine.fail(10, locks[1].op, Failure::Unknown);
     let releases = machine.fail(10, locks[2].op, Failure::Unknown);
@@ -101,6 +116,8 @@ fn closed_waits_until_a_majority_is_clean() {
     for release in releases.requests {
         machine.fail(20, release.op, Failure::NotSent).assert_empty();
     }
+
+    // Once node 1 confirms, it and node 0 are a majority that has no grant of this attempt.
     let (now, retries) = machine.run();
     let outputs = machine.reply(now, retries.requests[0].op, NodeReply::Released);
     assert_eq!(outputs.events, [Event::Closed]);

@@ -1,4 +1,7 @@
-//! Renewing a lease on a majority of nodes (S25, D5, L2).
+//! Renewing a lease on a majority of nodes.
+//!
+//! The deadline is the latest one that a majority supports (S25, D5), and one successful renewal is
+//! enough to keep the lease (L2). Times are in milliseconds, and the TTL is 12,000.
 
 use crate::common::{
     TTL, ms,
@@ -13,6 +16,8 @@ const RENEWED: NodeReply = NodeReply::Renewed { term: span(TTL) };
 fn renewal_needs_a_majority() {
     let mut machine = Machine::<3>::new();
     machine.hold(0);
+
+    // Two of three nodes renew at 4,000, which moves the deadline to 16,000.
     let (at, outputs) = machine.run();
     assert_eq!((at, outputs.nodes()), (4_000, vec![0, 1, 2]));
     machine.reply(4_010, outputs.requests[2].op, NodeReply::Gone).assert_empty();
@@ -20,6 +25,7 @@ fn renewal_needs_a_majority() {
     machine.reply(4_010, outputs.requests[1].op, RENEWED).assert_empty();
     assert!(machine.held(15_999) && !machine.held(16_000));
 
+    // Only one node renews at 8,000.
     let (at, outputs) = machine.run();
     assert_eq!(at, 8_000);
     machine.reply(8_010, outputs.requests[0].op, RENEWED).assert_empty();
@@ -87,7 +93,8 @@ fn renewal_without_a_majority_is_at_risk_and_releases_nothing() {
     assert_eq!(outputs.events, [Event::AtRisk], "two of four nodes are no majority");
 }
 
-/// S2: Once a majority is impossible, a later reply can still prove that the lock is lost.
+/// After a renewal has missed its majority, a later reply can still prove that the lock is lost
+/// (S2).
 #[test]
 fn later_gone_turns_a_failed_renewal_into_a_loss() {
     let mut machine = Machine::<3>::new();
@@ -142,6 +149,7 @@ fn permanent_refusal_by_one_node_does_not_end_the_lease() {
     let outputs = machine.reply(at, outputs.requests[2].op, NodeReply::Gone);
     assert_eq!(outputs.events, [Event::AtRisk]);
 
+    // Node 1 keeps refusing. Node 2 is first locked again, and counts only when it is then renewed.
     let locked = NodeReply::Locked { nonce, term: span(TTL), accepted: true, counter: None };
     for (third, recovers) in [(locked, false), (RENEWED, true)] {
         let (at, outputs) = machine.run();

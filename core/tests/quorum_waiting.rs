@@ -1,5 +1,8 @@
 //! Which nodes a quorum's waiter polls, and when. Neither contention nor an unresponsive node may
 //! keep the waiters from the lock (L6).
+//!
+//! After a refusal, a waiter usually sends a *probe*: it asks one node, and asks the others only if
+//! that node grants the lock.
 
 use crate::common::{
     TTL, ms,
@@ -18,6 +21,7 @@ use tenure_core::{
 fn poll_pause_is_capped_by_the_shortest_remaining_ttl() {
     let mut machine = Machine::<3>::new();
     let mut requests = machine.acquire(0, Wait::Forever);
+    // The shortest pause between polls, in milliseconds. It is also the most that jitter adds.
     let poll_floor = 20;
     let mut now = 0;
     let mut has_backed_off = false;
@@ -92,9 +96,13 @@ fn unresponsive_probe_node_is_replaced() {
     machine.reply(0, requests[1].op, busy(1));
     let (now, requests) = machine.next_attempt(0);
     assert_eq!(requests.len(), 1);
+
+    // The probed node does not reply, so the other nodes are asked.
     let (later, others) = machine.run();
     assert_eq!(others.nodes(), [1, 2]);
     assert!(later - now < 1_000, "a probe has a short timeout");
+
+    // The next probe goes to the node that replied.
     machine.reply(later, others.requests[0].op, busy(1));
     let (_, requests) = machine.next_attempt(later);
     assert_eq!(requests[0].node, 1);
@@ -114,6 +122,7 @@ fn latency(random: &mut u32) -> Duration {
 #[derive(Default)]
 struct Node {
     owner: Option<Nonce>,
+    /// The highest token that the node has seen.
     counter: Option<Token>,
 }
 
@@ -147,6 +156,7 @@ impl Node {
     }
 }
 
+/// A timer, a request or a reply in the simulation.
 #[derive(Clone, Copy, Debug)]
 enum Message {
     Tick,

@@ -1,4 +1,8 @@
-//! Renewals, `AtRisk`, the grace period and the loss of a lease (S5, S21, D7, L2).
+//! Renewals, the `AtRisk` event, the grace period and the loss of a lease.
+//!
+//! Two renewal attempts fit before the grace period (D7), and one success keeps the lease (L2). A
+//! lease is never held past its deadline (S21), and its loss is final (S5). Times are in
+//! milliseconds. The TTL is 12,000, and the grace period 2,000.
 
 use crate::common::*;
 use core::time::Duration;
@@ -9,10 +13,12 @@ use tenure_core::{
 #[test]
 fn renews_after_a_third_of_the_granted_ttl() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let (at, outputs) = machine.run();
     assert_eq!(at, 4_000);
     assert!(matches!(outputs.request().kind, RequestKind::Renew { .. }));
+
+    // The store grants only 6,000, so the next renewal comes 2,000 after this one was sent.
     let request = outputs.request();
     machine.reply(4_200, request.op, Reply::Renewed { term: span(6_000) });
     assert_eq!(machine.run().0, 6_000);
@@ -20,10 +26,11 @@ fn renews_after_a_third_of_the_granted_ttl() {
 
 #[test]
 fn capped_ttl_is_renewed_before_the_grace_period() {
+    // The store grants much less than the configured TTL. Ten renewals must pass without an event.
     for (ttl, grace, granted_ttl) in [(3_600_000, 5_000, 60_000), (120_000, 30_000, 40_000)] {
         let mut machine = Machine::new(config().ttl(span(ttl)).grace(span(grace)));
         let request = machine.acquire(0, Wait::Once).request();
-        machine.reply(0, request.op, granted(request.nonce(), 1, granted_ttl));
+        machine.reply(0, request.op, granted(request.nonce(), TOKEN, granted_ttl));
         for _ in 0..10 {
             let (at, outputs) = machine.run();
             machine
@@ -50,14 +57,17 @@ fn retry_pause_is_at_most_4_s_even_with_a_long_ttl() {
 #[test]
 fn a_failed_renewal_is_retried_with_back_off_and_recovers() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     machine.fail(4_010, renewal.op, Failure::NotSent).assert_events(&[Event::AtRisk]);
+
+    // The first retry waits for at least the shortest pause, and the second for at least as long.
     let (first, outputs) = machine.run();
     assert!(first >= 4_010 + TTL / 128, "{first}");
     machine.fail(first, outputs.request().op, Failure::NotSent).assert_empty();
     let (second, outputs) = machine.run();
     assert!(second - first >= first - 4_010, "{first} {second}");
+
     let outputs = machine.reply(second, outputs.request().op, Reply::Renewed { term: span(TTL) });
     outputs.assert_events(&[Event::Recovered { basis: Basis::Term { until: ms(second + TTL) } }]);
 }
@@ -66,7 +76,7 @@ fn a_failed_renewal_is_retried_with_back_off_and_recovers() {
 fn lease_of_12_s_survives_an_outage_of_3_s() {
     for outage_starts in (0..12_000).step_by(250) {
         let mut machine = Machine::new(tenure_core::LeaseConfig::builder().ttl(span(TTL)));
-        machine.hold(0, 1);
+        machine.hold(0, TOKEN);
         let mut now = 0;
         while now < outage_starts + 30_000 {
             let (at, outputs) = machine.run();
@@ -88,7 +98,7 @@ fn one_lost_reply_loses_no_lease_with_any_valid_config() {
     for (ttl, grace) in [(4_000, 1_000), (12_000, 2_000), (30_000, 3_000), (350, 100)] {
         let mut machine = Machine::new(config().ttl(span(ttl)).grace(span(grace)));
         let request = machine.acquire(0, Wait::Once).request();
-        machine.reply(0, request.op, granted(request.nonce(), 1, ttl));
+        machine.reply(0, request.op, granted(request.nonce(), TOKEN, ttl));
 
         // The first renewal gets no reply, and its retry succeeds.
         let (_, outputs) = machine.run();
@@ -108,8 +118,10 @@ fn one_lost_reply_loses_no_lease_with_any_valid_config() {
 #[test]
 fn stopping_is_final() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
+
+    // The grace period begins. A renewal that succeeds after that no longer extends the lease.
     let outputs = machine.tick(10_000);
     assert_eq!(outputs.events.last(), Some(&Event::Stopping { until: ms(12_000) }), "{outputs:?}");
     assert!(outputs.requests.is_empty());
@@ -125,7 +137,7 @@ fn no_renewal_is_sent_after_stopping() {
         let mut machine = Machine::new(config);
         let request = machine.acquire(0, Wait::Once).request();
         let nonce = request.nonce();
-        machine.reply(0, request.op, Reply::Granted { nonce, token: token(1), promise });
+        machine.reply(0, request.op, Reply::Granted { nonce, token: token(TOKEN), promise });
 
         // Every renewal fails. The next outputs after `Stopping` are those of the loss.
         let (lost_at, outputs) = loop {
@@ -148,7 +160,7 @@ fn no_renewal_is_sent_after_stopping() {
 #[test]
 fn expiry_reports_lost_once_and_releases() {
     let mut machine = Machine::new(config());
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let outputs = machine.tick(TTL);
     outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
     let release = outputs.only_request();
@@ -160,7 +172,7 @@ fn expiry_reports_lost_once_and_releases() {
 #[test]
 fn gone_loses_the_lease_at_once_without_a_release() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     let outputs = machine.reply(4_001, renewal.op, Reply::Gone);
     outputs.assert_events(&[Event::Lost { reason: LossReason::Gone }, Event::Closed]);
@@ -170,10 +182,10 @@ fn gone_loses_the_lease_at_once_without_a_release() {
 #[test]
 fn no_reply_revives_a_lost_lease() {
     let mut machine = Machine::new(config());
-    let nonce = machine.hold(0, 1);
+    let nonce = machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     machine.tick(TTL);
-    for reply in [Reply::Renewed { term: span(TTL) }, granted(nonce, 1, TTL)] {
+    for reply in [Reply::Renewed { term: span(TTL) }, granted(nonce, TOKEN, TTL)] {
         machine.reply(TTL + 1, renewal.op, reply);
         assert!(!machine.held(TTL + 1));
     }
@@ -183,7 +195,7 @@ fn no_reply_revives_a_lost_lease() {
 fn loss_discards_an_unpolled_acquired_event() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Once).request();
-    let reply = granted(request.nonce(), 1, TTL);
+    let reply = granted(request.nonce(), TOKEN, TTL);
     machine.push(10, Input::Reply { op: request.op, reply, as_of: None });
     machine.push(TTL, Input::Tick);
     machine.drain().assert_events(&[Event::Lost { reason: LossReason::Expired }]);
@@ -194,7 +206,7 @@ fn lost_is_reported_before_other_pending_events() {
     let mut machine = Machine::new(config());
     machine.lease.remember(token(9));
     let request = machine.acquire(0, Wait::Once).request();
-    let reply = granted(request.nonce(), 1, TTL);
+    let reply = granted(request.nonce(), TOKEN, TTL);
     machine.push(10, Input::Reply { op: request.op, reply, as_of: None });
     machine.push(20, Input::Acquire { entropy: [2; 16], wait: Wait::Once });
     machine.push(TTL, Input::Tick);
@@ -207,7 +219,7 @@ fn lost_is_reported_before_other_pending_events() {
 #[test]
 fn permanent_refusal_keeps_the_lease_until_its_deadline() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let renewal = machine.tick(4_000).request();
     machine.fail(4_001, renewal.op, refused(true)).assert_events(&[Event::AtRisk]);
     let (at, outputs) = machine.run();
@@ -220,7 +232,7 @@ fn permanent_refusal_keeps_the_lease_until_its_deadline() {
 #[test]
 fn a_refused_renewal_is_retried_with_growing_pauses_until_the_grace_period() {
     let mut machine = Machine::new(config().retry_refusals(true));
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let (mut now, mut outputs) = machine.run();
     let mut pauses = Vec::new();
     while let [renewal] = outputs.requests[..] {
@@ -245,7 +257,7 @@ fn a_lease_or_a_session_recovers_from_a_refusal_but_not_from_gone() {
         if is_session {
             hold_session(&mut machine);
         } else {
-            machine.hold(0, 1);
+            machine.hold(0, TOKEN);
         }
         let renewal = machine.tick(4_000).request();
         machine.fail(4_001, renewal.op, refused(true)).assert_events(&[Event::AtRisk]);
@@ -258,7 +270,7 @@ fn a_lease_or_a_session_recovers_from_a_refusal_but_not_from_gone() {
 #[test]
 fn a_failed_renewal_never_releases() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     machine.tick(4_000);
     for now in (4_100..12_000).step_by(100) {
         for request in machine.tick(now).requests {
@@ -276,10 +288,10 @@ fn session() -> tenure_core::LeaseConfigBuilder {
 fn hold_session(machine: &mut Machine) -> tenure_core::Nonce {
     let request = machine.acquire(0, Wait::Once).request();
     let nonce = request.nonce();
-    let reply = Reply::Granted { nonce, token: token(1), promise: Promise::Session };
+    let reply = Reply::Granted { nonce, token: token(TOKEN), promise: Promise::Session };
     let outputs = machine.reply(50, request.op, reply);
     outputs.assert_events(&[Event::Acquired {
-        token: token(1),
+        token: token(TOKEN),
         basis: Basis::Session { last_ok: ms(0) },
     }]);
     nonce
@@ -358,7 +370,7 @@ fn a_session_that_stays_at_risk_ends() {
     outputs.assert_events(&[Event::Lost { reason: LossReason::Expired }]);
 }
 
-/// L2: A deadline counted from the last successful probe would have passed during the idle period.
+/// A deadline counted from the last successful probe would have passed during the idle period (L2).
 #[test]
 fn a_probe_that_fails_long_after_the_last_one_is_still_retried() {
     let mut machine = Machine::new(session());
@@ -370,7 +382,7 @@ fn a_probe_that_fails_long_after_the_last_one_is_still_retried() {
     assert!(matches!(outputs.events[..], [Event::Recovered { .. }]));
 }
 
-/// S10: The session is closed, and gets no release, even if the expiry is noticed first.
+/// The session is closed, and gets no release, even if the expiry is noticed first (S10).
 #[test]
 fn probe_timeout_disconnects_even_if_noticed_after_the_deadline() {
     for asleep_until in [9_900, 10_000, 11_000, 600_000] {
@@ -406,7 +418,7 @@ fn session_lost_ends_only_the_attempt_it_names() {
 #[test]
 fn a_renewal_that_is_overdue_after_a_slow_reply_is_sent_after_a_pause() {
     let mut machine = Machine::new(config());
-    machine.hold(0, 1);
+    machine.hold(0, TOKEN);
     let (sent, outputs) = machine.run();
     let answered = sent + 1_500;
     machine

@@ -1,4 +1,7 @@
-//! The machine's size in memory, and the equality of equivalent states (S30).
+//! The machine's size in memory, and the equality of equivalent states.
+//!
+//! A state's *canonical* form leaves out absolute times and request numbers. The machine is
+//! deterministic (S30), so a model checker can treat states with the same form as one.
 
 use crate::common::*;
 use tenure_core::{Failure, Input, Lease, Output, Reply, Wait, Waiting};
@@ -13,20 +16,21 @@ fn sizes_are_pinned() {
 
 #[test]
 fn equivalent_leases_have_equal_canonical_states() {
+    // Returns the canonical state 500 ms after a grant at `start`.
     let held_since = |start: u64, earlier_requests: bool| {
         let mut machine = Machine::new(config());
         if earlier_requests {
             let request = machine.acquire(start, Wait::Once).request();
             machine.fail(start, request.op, Failure::NotSent);
         }
-        machine.hold(start, 1);
+        machine.hold(start, TOKEN);
         machine.lease.canonical(ms(start + 500))
     };
     assert_eq!(held_since(1_000, false), held_since(77_000, false));
     assert_eq!(held_since(1_000, false), held_since(1_000, true));
 
     let mut machine = Machine::new(config());
-    machine.hold(1_000, 1);
+    machine.hold(1_000, TOKEN);
     let early = machine.lease.canonical(ms(1_500));
     let late = machine.lease.canonical(ms(2_500));
     assert_ne!(early, late, "the remaining TTL differs");
@@ -34,6 +38,7 @@ fn equivalent_leases_have_equal_canonical_states() {
 
 #[test]
 fn canonical_states_do_not_depend_on_the_start_time() {
+    // Returns the canonical state after each step of a wait in a queue that begins at `start`.
     let states = |start: u64| {
         let mut machine =
             Machine::new(config().waiting(Waiting::Queue).poll_pause(span(500), span(900)));
@@ -57,9 +62,10 @@ fn canonical_states_do_not_depend_on_the_start_time() {
         machine.fail(start + 40, release.op, Failure::NotSent);
         record(&machine, start + 41);
 
+        // A wake-up leads to a grant that lasts as long as the queue entry.
         let claim = machine.at(start + 50, Input::Hint).request();
         let promise = tenure_core::Promise::Place;
-        let reply = Reply::Granted { nonce, token: token(1), promise };
+        let reply = Reply::Granted { nonce, token: token(TOKEN), promise };
         machine.push(start + 60, Input::Reply { op: claim.op, reply, as_of: None });
         record(&machine, start + 61);
         states

@@ -1,4 +1,8 @@
-//! Limiting how long a lease is held, with `TimeLimit` (S44).
+//! Limiting how long a lease is held, with `TimeLimit`.
+//!
+//! A limit only ever shortens a lease, and warns one grace period before its end (S44). `filter`
+//! adjusts the lease's own events, `poll` returns the limit's events, and `due` says when to poll.
+//! Times are in milliseconds.
 
 use core::time::Duration;
 
@@ -22,7 +26,7 @@ fn acquired(until: u64) -> Event {
 }
 
 /// Returns a limit of 10 s that was granted at 1 s. It warns at 9 s, and ends at 11 s.
-fn counting() -> TimeLimit {
+fn running_limit() -> TimeLimit {
     let mut limit = TimeLimit::new(span(10_000), None, &config().build().unwrap()).unwrap();
     assert_eq!((limit.due(), limit.end()), (None, Instant::NEVER));
     assert_eq!(limit.filter(ms(1_000), acquired(13_000)), Some(acquired(11_000)));
@@ -49,19 +53,19 @@ fn the_grace_period_is_shorter_than_the_limit() {
 
 #[test]
 fn limit_warns_once_and_ends_once() {
-    let mut limit = counting();
+    let mut limit = running_limit();
     assert_eq!((limit.due(), limit.poll(ms(8_999))), (Some(ms(9_000)), None));
     assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
     assert_eq!((limit.due(), limit.poll(ms(10_999))), (Some(ms(11_000)), None));
     assert_eq!(limit.poll(ms(11_000)), Some(REACHED));
     assert_eq!((limit.due(), limit.poll(ms(99_000)), limit.end()), (None, None, ms(11_000)));
 
-    assert_eq!(counting().poll(ms(11_000)), Some(REACHED), "a late poll skips the warning");
+    assert_eq!(running_limit().poll(ms(11_000)), Some(REACHED), "a late poll skips the warning");
 }
 
 #[test]
 fn limit_only_shortens_a_validity() {
-    let mut limit = counting();
+    let mut limit = running_limit();
     assert_eq!(
         (limit.cap(valid_until(10_999)), limit.cap(valid_until(11_001))),
         (valid_until(10_999), valid_until(11_000))
@@ -77,7 +81,10 @@ fn limit_only_shortens_a_validity() {
 
 #[test]
 fn limit_counts_from_the_last_grant() {
-    let mut limit = counting();
+    let mut limit = running_limit();
+
+    // Pausing just before the warning suspends the limit, and starting gives it the full 10 s
+    // again.
     limit.pause(ms(8_999));
     assert_eq!((limit.due(), limit.poll(ms(50_000))), (None, None));
     assert_eq!(limit.cap(valid_until(60_000)), valid_until(60_000));
@@ -87,11 +94,14 @@ fn limit_counts_from_the_last_grant() {
 
 #[test]
 fn a_warning_that_is_due_cannot_be_postponed() {
-    let mut warned_by_lease = counting();
+    let mut warned_by_lease = running_limit();
     assert_eq!(warned_by_lease.filter(ms(2_000), stopping(4_000)), Some(stopping(4_000)));
-    let mut cancelled = counting();
+    let mut cancelled = running_limit();
     cancelled.cancel();
-    for (mut limit, now) in [(counting(), 9_000), (warned_by_lease, 3_000), (cancelled, 3_000)] {
+
+    // In each case the holder is already due to stop, so neither `start` nor `pause` moves the end.
+    for (mut limit, now) in [(running_limit(), 9_000), (warned_by_lease, 3_000), (cancelled, 3_000)]
+    {
         limit.start(ms(now));
         assert_eq!(limit.end(), ms(11_000));
         limit.pause(ms(now));
@@ -102,7 +112,7 @@ fn a_warning_that_is_due_cannot_be_postponed() {
 
 #[test]
 fn after_the_warning_only_an_earlier_deadline_is_reported() {
-    let mut limit = counting();
+    let mut limit = running_limit();
     assert_eq!(limit.poll(ms(9_000)), Some(stopping(11_000)));
     for event in [Event::AtRisk, Event::Recovered { basis: valid_until(20_000) }, stopping(11_000)]
     {
@@ -116,15 +126,17 @@ fn after_the_warning_only_an_earlier_deadline_is_reported() {
 #[test]
 fn limit_ends_with_the_lease_and_restarts_with_the_next_grant() {
     for end in [Event::Lost { reason: LossReason::Gone }, Event::Released { confirmed: true }] {
-        let mut limit = counting();
+        let mut limit = running_limit();
         assert_eq!(limit.filter(ms(2_000), end), Some(end));
         assert_eq!((limit.due(), limit.poll(ms(20_000))), (None, None));
         assert_eq!(limit.filter(ms(30_000), acquired(35_000)), Some(acquired(35_000)));
         assert_eq!(limit.due(), Some(ms(38_000)));
     }
+
+    // These events do not end a lease, so they leave the limit unchanged.
     for event in [Event::Denied { reason: DenyReason::InUse }, Event::Closed] {
-        let mut limit = counting();
-        assert_eq!((limit.filter(ms(2_000), event), limit), (Some(event), counting()));
+        let mut limit = running_limit();
+        assert_eq!((limit.filter(ms(2_000), event), limit), (Some(event), running_limit()));
     }
 }
 
@@ -151,8 +163,8 @@ fn extreme_limits_do_not_wrap() {
 #[test]
 fn another_grant_gives_more_time_only_before_the_warning_is_due() {
     for (now, end) in [(8_999, 18_999), (9_000, 11_000), (12_000, 11_000)] {
-        let mut polled = counting();
-        let unpolled = counting();
+        let mut polled = running_limit();
+        let unpolled = running_limit();
         polled.poll(ms(now));
         for mut limit in [polled, unpolled] {
             assert_eq!(limit.filter(ms(now), acquired(30_000)), Some(acquired(end)));

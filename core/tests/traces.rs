@@ -7,6 +7,7 @@ use tenure_core::{Failure, Input, Instant, Lease, LeaseConfig, Nonce, Output, Re
 /// The time and the input of one `handle`, and the outputs that follow it.
 type Step = (Instant, Input, Vec<Output>);
 
+/// Polls until `Wait`, and returns every output.
 fn outputs(lease: &mut Lease) -> Vec<Output> {
     let mut outputs = Vec::new();
     loop {
@@ -21,7 +22,7 @@ fn outputs(lease: &mut Lease) -> Vec<Output> {
 /// Passes each input to a new machine at its time in milliseconds, and returns the trace.
 fn record(inputs: impl IntoIterator<Item = (u64, Input)>) -> (LeaseConfig, Vec<Step>) {
     let config = config().build().unwrap();
-    let mut lease = Lease::new(config, 7);
+    let mut lease = Lease::new(config, INSTANCE);
     let mut steps = Vec::new();
     for (millis, input) in inputs {
         lease.handle(ms(millis), input);
@@ -32,12 +33,15 @@ fn record(inputs: impl IntoIterator<Item = (u64, Input)>) -> (LeaseConfig, Vec<S
 
 #[test]
 fn a_stored_trace_replays() {
-    let op = |sequence| tenure_core::OpId { instance: 7, generation: 1, sequence };
+    let op = |sequence| tenure_core::OpId { instance: INSTANCE, generation: 1, sequence };
+    // The same entropy gives the same nonce, so another machine reveals the one that will be used.
     let nonce = {
         let mut machine = Machine::new(config());
         machine.acquire(0, Wait::Forever).request().nonce()
     };
     let reply = |sequence, reply| Input::Reply { op: op(sequence), reply, as_of: None };
+
+    // The trace has a grant, a failed and a repeated renewal, two irrelevant inputs and a release.
     let (config, recorded) = record([
         (0, Input::Acquire { entropy: [1; 16], wait: Wait::Forever }),
         (5, reply(1, granted(nonce, 41, TTL))),
@@ -53,16 +57,20 @@ fn a_stored_trace_replays() {
     let last = &recorded.last().unwrap().2;
     assert!(format!("{last:?}").contains("Closed"), "{recorded:#?}");
 
+    // The trace survives serialisation.
     let bytes = postcard::to_stdvec(&(config, &recorded)).unwrap();
     let (config, stored): (LeaseConfig, Vec<Step>) = postcard::from_bytes(&bytes).unwrap();
     assert_eq!(stored, recorded);
-    let mut lease = Lease::new(config, 7);
+
+    // A new machine gives the same outputs for the stored inputs.
+    let mut lease = Lease::new(config, INSTANCE);
     for (now, input, expected) in stored {
         lease.handle(now, input);
         assert_eq!(outputs(&mut lease), expected);
     }
 }
 
+/// `retry_refusals` shares the last byte of a serialised configuration with `assurance`.
 #[test]
 fn retry_refusals_is_recorded_without_another_field() {
     use tenure_core::Assurance::{Session, Term};

@@ -31,6 +31,7 @@ fn checked_add_is_none_on_overflow() {
 #[test]
 fn checked_add_is_none_if_the_span_itself_overflows() {
     let longest = Duration::from_micros(u64::MAX);
+    // An instant counts whole microseconds, so 999 ns more still fit, and 1,000 ns do not.
     let add = |nanos| Instant::ZERO.checked_add(longest + Duration::from_nanos(nanos));
     assert_eq!(add(999), Some(Instant::NEVER));
     assert_eq!(add(1_000), None);
@@ -51,6 +52,7 @@ fn ids_and_errors_have_readable_text() {
     let mut fence = Fence::restored(newer);
     let stale = fence.admit_in_order(older, 1).unwrap_err();
     assert_eq!(stale.to_string(), "stale token 1: 9223372036854775807 is installed");
+
     fence.admit_in_order(newer, 7).unwrap();
     let WriteRefused::OutOfOrder(order) = fence.admit_in_order(newer, 5).unwrap_err() else {
         panic!("the token is not stale");
@@ -85,6 +87,7 @@ fn grace_may_use_all_of_the_remaining_ttl() {
 
 #[test]
 fn quorum_always_polls_and_expects_a_ttl() {
+    // The quorum overrides both settings. `Assurance::Term` means a lease with a TTL.
     let config = LeaseConfig::builder().waiting(Waiting::Block).assurance(Assurance::Session);
     let quorum = Quorum::<3>::new(config.build().unwrap(), 1);
     assert_eq!(quorum.config().waiting(), Waiting::Poll);

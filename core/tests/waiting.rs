@@ -1,4 +1,8 @@
-//! Waiting for a lock by polling, with hints, or with a blocking request (S27, L3, L6).
+//! Waiting for a lock by polling, with wake-ups (`Input::Hint`), or with a blocking request.
+//!
+//! A wake-up never grants the lock (S27), waiters always poll as well (L3), and their pauses are
+//! random (L6). The *floor* and *ceiling* are the shortest and longest pause between polls. Times
+//! are in milliseconds.
 
 use crate::common::*;
 use tenure_core::{
@@ -19,7 +23,7 @@ fn single_try_ends_at_the_first_busy_reply() {
 fn past_deadline_acts_as_a_single_try() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(10, Wait::Until(ms(10))).request();
-    machine.reply(15, request.op, granted(request.nonce(), 1, TTL));
+    machine.reply(15, request.op, granted(request.nonce(), TOKEN, TTL));
     assert!(machine.held(15));
 }
 
@@ -37,6 +41,7 @@ fn polls_between_the_floor_and_the_ceiling() {
         request = outputs.request();
     }
 
+    // The pauses start short, grow, and rarely repeat. The driver rounds times up by at most 1 ms.
     assert!(pauses.iter().all(|pause| (20..=1_001).contains(pause)), "{pauses:?}");
     assert!(pauses[0] <= 61 && pauses.iter().any(|&pause| pause > 500), "{pauses:?}");
     pauses.dedup();
@@ -72,6 +77,8 @@ fn poll_pause_is_capped_by_the_holders_remaining_ttl() {
         let reply = Reply::Busy { retry_after: Some(span(700)), holder: None };
         machine.reply(now, request.op, reply);
         let (at, outputs) = machine.run();
+        // The pause is at most the holder's 700, plus jitter of up to the floor, plus 1 for
+        // rounding.
         assert!(at - now <= 1_201, "{}", at - now);
         now = at;
         request = outputs.request();
@@ -97,6 +104,7 @@ fn wait_ends_at_its_deadline_with_the_last_reason() {
     outputs.assert_events(&[Event::Denied { reason: DenyReason::Busy }]);
     assert_eq!(outputs.only_request().kind, RequestKind::Release { nonce: request.nonce() });
 
+    // If the last request failed, that failure is the reason.
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Until(ms(10))).request();
     machine.fail(5, request.op, Failure::NotSent).assert_empty();
@@ -109,6 +117,8 @@ fn wait_ends_at_its_deadline_with_the_last_reason() {
 
 #[test]
 fn poll_cut_short_by_the_deadline_reports_busy() {
+    // The wait ends at `limit`. Its first request finds the lock busy, and its second, sent at 25,
+    // fails at `failed_at`. The result is `Busy` only if the end of the wait caused the failure.
     for (limit, failed_at, failure, is_busy) in [
         (125, 115, Failure::Unknown, true),
         (125, 115, Failure::NotSent, true),
@@ -148,7 +158,7 @@ fn grant_at_the_wait_deadline_is_released() {
     let mut machine = Machine::new(config());
     let request = machine.acquire(0, Wait::Until(ms(10))).request();
     assert_eq!(request.respond_by, ms(10));
-    let outputs = machine.reply(10, request.op, granted(request.nonce(), 1, TTL));
+    let outputs = machine.reply(10, request.op, granted(request.nonce(), TOKEN, TTL));
     outputs.assert_events(&[Event::Denied { reason: DenyReason::Failed(Failure::Unknown) }]);
     assert_eq!(outputs.only_request().kind, RequestKind::Release { nonce: request.nonce() });
 }
@@ -183,7 +193,7 @@ fn a_hint_polls_at_once_and_never_grants() {
     machine.reply(3, again.op, busy()).assert_empty();
     let request = machine.at(4, Input::Hint).request();
     assert!(!machine.held(4));
-    machine.reply(5, request.op, granted(request.nonce(), 1, TTL));
+    machine.reply(5, request.op, granted(request.nonce(), TOKEN, TTL));
     machine.at(6, Input::Hint).assert_empty();
 }
 
@@ -201,7 +211,7 @@ fn waiter_watches_once_and_polls_when_the_watch_is_active() {
     assert!(matches!(request.kind, RequestKind::Acquire { .. }));
     machine.reply(3, request.op, busy()).assert_empty();
     let request = machine.at(4, Input::Hint).request();
-    let outputs = machine.reply(5, request.op, granted(request.nonce(), 1, TTL));
+    let outputs = machine.reply(5, request.op, granted(request.nonce(), TOKEN, TTL));
     assert!(matches!(outputs.events[..], [Event::Acquired { .. }]));
     assert_eq!(outputs.only_request().kind, RequestKind::Unwatch { nonce: watch.nonce() });
 }
@@ -249,7 +259,7 @@ fn blocking() -> tenure_core::LeaseConfigBuilder {
     config().waiting(Waiting::Block).assurance(Assurance::Session)
 }
 
-/// C5: A waiter that reaches its timeout on a blocking store gets `Busy`, not a failure.
+/// A waiter that reaches its timeout on a blocking store gets `Busy`, not a failure (C5).
 #[test]
 fn blocking_acquire_lasts_for_the_whole_wait() {
     let mut machine = Machine::new(blocking());
@@ -257,10 +267,10 @@ fn blocking_acquire_lasts_for_the_whole_wait() {
     assert!(matches!(request.kind, RequestKind::Acquire { block: true, .. }));
     assert_eq!(request.respond_by, ms(900_000));
     let promise = Promise::Session;
-    let reply = Reply::Granted { nonce: request.nonce(), token: token(1), promise };
+    let reply = Reply::Granted { nonce: request.nonce(), token: token(TOKEN), promise };
     let outputs = machine.reply(600_000, request.op, reply);
     let basis = Basis::Session { last_ok: ms(0) };
-    assert_eq!(outputs.events, [Event::Acquired { token: token(1), basis }]);
+    assert_eq!(outputs.events, [Event::Acquired { token: token(TOKEN), basis }]);
     assert!(matches!(outputs.only_request().kind, RequestKind::Renew { .. }), "probed at once");
 
     let mut machine = Machine::new(blocking());
@@ -308,7 +318,7 @@ fn only_its_own_session_loss_restarts_a_waiter() {
     let foreign = Nonce::from_bytes([9; 16]);
     machine.at(10, Input::SessionLost { nonce: foreign }).assert_empty();
     let promise = Promise::Session;
-    let reply = Reply::Granted { nonce: request.nonce(), token: token(1), promise };
+    let reply = Reply::Granted { nonce: request.nonce(), token: token(TOKEN), promise };
     machine.reply(20, request.op, reply);
     assert!(machine.held(20));
 
@@ -320,14 +330,14 @@ fn only_its_own_session_loss_restarts_a_waiter() {
     assert!(at < 2_000, "{at}");
 }
 
-/// S12: A nonce whose release is in flight must not be requested.
+/// A nonce whose release is in flight must not be requested (S12).
 #[test]
 fn grant_for_an_unsent_nonce_is_released_and_the_nonce_replaced() {
     let mut machine = Machine::new(config().waiting(Waiting::PollAndWatch));
     let request = machine.acquire(0, Wait::Forever).request();
     let watch = machine.reply(10, request.op, busy()).only_request();
     assert!(matches!(watch.kind, RequestKind::Watch { .. }) && watch.nonce() != request.nonce());
-    let outputs = machine.reply(20, request.op, granted(watch.nonce(), 1, TTL));
+    let outputs = machine.reply(20, request.op, granted(watch.nonce(), TOKEN, TTL));
     assert_eq!(outputs.request().kind, RequestKind::Release { nonce: watch.nonce() });
     let again = machine.at(30, Input::Hint).request();
     assert!(matches!(again.kind, RequestKind::Acquire { .. }), "{again:?}");

@@ -1,4 +1,8 @@
 //! A test driver for a `Lease`. Times are in milliseconds, and each test plays the store's part.
+//!
+//! Most methods of [`Machine`] take the current time first. With [`config`], a lease that is
+//! granted at 0 is renewed at 4,000, gets its warning at 10,000 and expires at 12,000. Each request
+//! times out after 2,000.
 #![allow(dead_code, missing_docs, reason = "each test file uses a part")]
 
 pub(crate) mod quorum;
@@ -12,6 +16,12 @@ use tenure_core::{
 
 /// The configured TTL, in milliseconds.
 pub(crate) const TTL: u64 = 12_000;
+
+/// The instance number of every test machine, which appears in the IDs of its requests.
+pub(crate) const INSTANCE: u32 = 7;
+
+/// The token of a grant, in tests where its value does not matter.
+pub(crate) const TOKEN: u64 = 1;
 
 /// Returns the instant `millis` milliseconds after the clock's origin.
 pub(crate) fn ms(millis: u64) -> Instant {
@@ -38,6 +48,7 @@ pub(crate) fn config() -> LeaseConfigBuilder {
         .margin(Duration::ZERO)
 }
 
+/// A request that the machine wants the driver to send to the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) op: OpId,
@@ -56,6 +67,7 @@ impl Request {
 pub(crate) struct Outputs {
     pub(crate) events: Vec<Event>,
     pub(crate) requests: Vec<Request>,
+    /// When the machine wants its next tick, if it has a timer.
     pub(crate) wait: Option<Instant>,
 }
 
@@ -109,7 +121,7 @@ impl StepLimit {
 impl Machine {
     pub(crate) fn new(config: LeaseConfigBuilder) -> Self {
         Self {
-            lease: Lease::new(config.build().unwrap(), 7),
+            lease: Lease::new(config.build().unwrap(), INSTANCE),
             last: Instant::ZERO,
             steps: StepLimit::NEW,
         }
@@ -148,10 +160,12 @@ impl Machine {
         panic!("poll never waits");
     }
 
+    /// Starts an acquire at `millis`.
     pub(crate) fn acquire(&mut self, millis: u64, wait: Wait) -> Outputs {
         self.acquire_with(millis, wait, 1)
     }
 
+    /// Starts an acquire whose nonces and random pauses are derived from the byte `entropy`.
     pub(crate) fn acquire_with(&mut self, millis: u64, wait: Wait, entropy: u8) -> Outputs {
         self.at(millis, Input::Acquire { entropy: [entropy; 16], wait })
     }

@@ -1,12 +1,16 @@
 //! A test driver for a `Quorum`. Times are in milliseconds, and each test plays the nodes' part.
+//!
+//! Most methods of [`Machine`] take the current time first. A lease that is granted at 0 is renewed
+//! at 4,000, gets its warning at 10,000 and expires at 12,000.
 
-use super::{StepLimit, TTL, ms, span, token};
+use super::{INSTANCE, StepLimit, TTL, ms, span, token};
 use core::time::Duration;
 use tenure_core::{
     Drift, Event, Failure, Instant, LeaseConfig, NodeReply, NodeRequest, Nonce, OpId, Quorum,
     QuorumInput, QuorumOutput, Token, Wait,
 };
 
+/// A request that the machine wants the driver to send to `node`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) node: usize,
@@ -36,7 +40,7 @@ impl Outputs {
     }
 }
 
-/// A `Quorum` and its clock.
+/// A `Quorum` of `N` nodes, and its clock.
 pub(crate) struct Machine<const N: usize> {
     pub(crate) quorum: Quorum<N>,
     /// The time of the last `handle`.
@@ -52,7 +56,7 @@ impl<const N: usize> Machine<N> {
             .drift(Drift::from_ppm(0))
             .quantum(Duration::ZERO)
             .margin(Duration::ZERO);
-        let quorum = Quorum::new(config.build().unwrap(), 7);
+        let quorum = Quorum::new(config.build().unwrap(), INSTANCE);
         Self { quorum, last: Instant::ZERO, steps: StepLimit::NEW }
     }
 
@@ -166,6 +170,7 @@ pub(crate) fn nonce_of(request: &Request) -> Nonce {
     }
 }
 
+/// Returns the token that a `Lock` request proposes for the grant.
 pub(crate) fn guess_of(request: &Request) -> Token {
     let NodeRequest::Lock { guess, .. } = request.kind else { panic!("{request:?}") };
     guess
@@ -184,6 +189,7 @@ pub(crate) fn locked(request: &Request, counter: u64) -> NodeReply {
     NodeReply::Locked { nonce: nonce_of(request), term: span(TTL), accepted: false, counter }
 }
 
+/// Returns the reply of a node whose lock has another holder, and whose highest token is `counter`.
 pub(crate) fn busy(counter: u64) -> NodeReply {
     NodeReply::Busy { retry_after: None, counter: Some(token(counter)) }
 }

@@ -14,6 +14,8 @@ use crate::{
     time::{VirtualClock, eventually, on_time, soon},
 };
 
+const HOUR: Duration = Duration::from_secs(3_600);
+
 #[tokio::test(start_paused = true)]
 async fn an_uncontended_acquire_and_release_are_one_request_each() {
     let store = TestStore::new();
@@ -101,7 +103,8 @@ async fn a_timeout_that_overflows_the_clock_is_accepted() {
 async fn a_hint_wakes_the_waiter_before_its_next_poll() {
     let store = TestStore::with(Waiting::PollAndWatch, Tenancy::Term);
     let clock = VirtualClock::new();
-    let pause = Duration::from_secs(3_600);
+    // The pause between polls is so long that only a wake-up can explain a prompt grant.
+    let pause = HOUR;
     let guard = store.lock(&clock).acquire().await.unwrap();
     let waiting = store.builder(&clock).poll_pause(pause, pause).build().unwrap();
     let waiter = tokio::spawn(async move { waiting.acquire().await.map(|guard| guard.token()) });
@@ -121,6 +124,8 @@ async fn a_watch_slower_than_the_grant_is_removed() {
     let pause = Duration::from_millis(100);
     let guard = store.lock(&clock).acquire().await.unwrap();
     let waiting = store.builder(&clock).poll_pause(pause, pause).build().unwrap();
+
+    // The waiter's requests are slow, so its watch is still in flight when it gets the lock.
     store.set_latency(Duration::from_millis(500));
     let waiter = tokio::spawn(async move { waiting.acquire().await });
 
@@ -128,6 +133,8 @@ async fn a_watch_slower_than_the_grant_is_removed() {
     store.set_latency(Duration::ZERO);
     guard.release().await;
     let _held = waiter.await.unwrap().unwrap();
+
+    // The watch reaches the store after the grant, and must be removed again.
     sleep(Duration::from_secs(1)).await;
     assert_eq!(store.watchers(), 0);
 }
@@ -141,10 +148,12 @@ async fn a_blocking_store_gets_one_acquire_per_caller() {
     let guard = ours.acquire().await.unwrap();
 
     let waiter = tokio::spawn(async move { theirs.acquire().await.map(|guard| guard.token()) });
-    sleep(Duration::from_secs(3_600)).await;
+    sleep(HOUR).await;
     let token = guard.token();
     assert!(guard.release().await.confirmed);
     assert!(soon(waiter).await.unwrap().unwrap() > token);
+
+    // However long the second caller waited, it sent only one acquire.
     let acquires = store.requests().into_iter().filter(|request| *request == "acquire");
     assert_eq!(acquires.count(), 2);
 }
@@ -156,7 +165,7 @@ async fn cancelling_a_blocked_acquire_disconnects() {
     let lock = store.lock(&clock);
     let _guard = lock.acquire().await.unwrap();
 
-    let abandoned = tokio::time::timeout(Duration::from_secs(3_600), lock.acquire()).await;
+    let abandoned = tokio::time::timeout(HOUR, lock.acquire()).await;
     assert!(abandoned.is_err());
     eventually("disconnected", || store.requests().contains(&"disconnect")).await;
     eventually("no request is in flight", || store.in_flight() == 0).await;

@@ -1,4 +1,8 @@
-//! A seeded simulation of bursts behind PostgreSQL's admission queue: which error ends each wait.
+//! Checks which error a caller gets when a burst of acquires overloads the store.
+//!
+//! The PostgreSQL store limits its requests in flight with a `Scheduler`, which queues the rest in
+//! the client. This is called admission control. The tests put that scheduler in front of a slow,
+//! simulated server, and send it bursts whose timing comes from a seed.
 
 use std::{
     collections::HashSet,
@@ -28,13 +32,15 @@ use crate::world::{MS, SECOND, World};
 const SEEDS: u64 = 12;
 const CALLERS: usize = 150;
 
-/// Executes one statement at a time.
+/// A simulated database server, which executes one statement at a time.
 #[derive(Clone, Debug)]
 struct Server {
     store: MemoryStore,
+    /// How long the server takes for each request in a statement.
     row_time: Arc<Mutex<Duration>>,
+    /// Held while a statement runs.
     executing: Arc<tokio::sync::Mutex<()>>,
-    /// The names of the acquires that it has received, without the suffix of a slot.
+    /// The lock names of the acquires received so far, without a suffix such as `~slot~0`.
     received: Arc<Mutex<HashSet<Vec<u8>>>>,
     runtime: Handle,
 }
@@ -58,6 +64,7 @@ impl Connector for Server {
 }
 
 impl Server {
+    /// Executes `requests` as one statement, and returns their replies.
     async fn run(&self, requests: &[Request<'_>]) -> Vec<Reply> {
         for request in requests {
             if let tenure_core::RequestKind::Acquire { .. } = request.kind {
@@ -104,7 +111,7 @@ impl LeaseConnection for Server {
     }
 }
 
-/// The server behind the shipped admission control.
+/// A store that sends its requests to a [`Server`] through the real admission control.
 #[derive(Clone, Debug)]
 struct Scheduled {
     store: MemoryStore,
@@ -134,8 +141,8 @@ impl Store for Scheduled {
     }
 }
 
-/// The store's view for readers. They are not batched, so each waits for the mutex in its own
-/// future.
+/// The store that readers use. Their requests are not batched, so each one waits for `executing` in
+/// its own future.
 #[derive(Debug)]
 struct Readers {
     store: Arc<dyn Store>,

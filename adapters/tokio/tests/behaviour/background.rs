@@ -1,4 +1,5 @@
-//! Stores on Tenure's thread, under an executor that is not tokio.
+//! Using locks from an executor other than tokio. The store then runs on Tenure's own background
+//! thread, behind a `Client`.
 
 use std::{
     pin::pin,
@@ -20,9 +21,10 @@ fn locks_need_no_tokio_runtime() {
     let store = TestStore::with(Waiting::PollAndWatch, tenure::Tenancy::Term);
     // The latency is a tokio timer, which panics anywhere but in a runtime.
     store.set_latency(Duration::from_millis(1));
-    // The marker survives type erasure.
+    // The client must still use Tenure's thread when its type is erased to `dyn Store`.
     let erased: Arc<dyn Store> = Arc::new(client(&store));
     let lock = Lock::new(erased, "lock").unwrap();
+
     block_on(async {
         let first = lock.acquire().await.unwrap();
         let timed_out = lock.acquire_timeout(Duration::from_millis(300)).await;
@@ -62,11 +64,15 @@ fn an_acquire_goes_on_while_its_caller_is_not_polled() {
     let store = TestStore::new();
     store.set_latency(Duration::from_millis(1));
     let lock = Lock::new(client(&store), "lock").unwrap();
+
+    // The acquire is polled only once, and the store still grants the lock.
     {
         let mut acquire = pin!(lock.acquire());
         let _first_poll = acquire.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         wait_until(|| !store.is_free());
     }
+
+    // Dropping the future releases that grant.
     wait_until(|| store.requests().contains(&"release") && store.is_free());
 }
 
@@ -96,12 +102,13 @@ fn a_callback_that_panics_does_not_hide_the_error() {
     assert!(error.to_string().contains("no permission"), "{error}");
 }
 
+/// Returns a client that runs `store` on Tenure's thread.
 pub(crate) fn client(store: &(impl Store + Clone)) -> Client {
     let store = store.clone();
     block_on(tenure::connect_with(move || std::future::ready(Ok(store.clone())))).unwrap()
 }
 
-/// Waits for what another thread does, for at most a minute.
+/// Waits until another thread makes `condition` true. Fails the test after about a minute.
 pub(crate) fn wait_until(condition: impl Fn() -> bool) {
     for _ in 0..60_000 {
         if condition() {

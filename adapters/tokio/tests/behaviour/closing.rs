@@ -15,7 +15,7 @@ use tenure_memory::{Fault, Gate, Kind, MemoryStore};
 use tenure_store::{Call, Executing, Inspecting, Profile, Renewal, Renewals, Renewing};
 use tokio::{spawn, sync::watch, time::sleep};
 
-/// Longer than any test, so that a free lock was released.
+/// A TTL that is longer than any test. If a lock is free, it was released and did not expire.
 const TTL: Duration = Duration::from_secs(3_600);
 
 #[tokio::test]
@@ -31,6 +31,7 @@ async fn no_form_of_lock_is_released_while_it_is_in_use() {
         Election::new(lock(&client, "leader")).unwrap().campaign("here").await.unwrap(),
         lock(&client, "job").once_per(Period::of(TTL)).await.unwrap().unwrap(),
     );
+
     client.close().await;
     assert_eq!(store.requests(Kind::Release), 0);
 }
@@ -42,10 +43,14 @@ async fn a_record_that_has_begun_is_written_and_its_lock_released() {
     let period = Period::of(TTL).due(UNIX_EPOCH + TTL);
     let turn = lock(&client, "job").once_per(period).await.unwrap().unwrap();
     let (guard, due) = turn.into_parts();
+
+    // The first request to record the run is lost, so the client closes while a retry is due.
     store.fail_next_of(Kind::Other, Fault::LoseRequest);
     let done = due.finish_and_release(guard.into());
     client.close().await;
     assert!(done.await.unwrap().confirmed && is_free(&store, "job"));
+
+    // The run was recorded: another client finds that the job is not due.
     assert!(lock(&connect(&store).await, "job").once_per(period).await.unwrap().is_none());
 }
 
@@ -53,12 +58,16 @@ async fn a_record_that_has_begun_is_written_and_its_lock_released() {
 async fn a_lock_whose_period_is_still_being_checked_is_released() {
     let store = MemoryStore::new();
     let client = connect(&store).await;
+
+    // The check whether the job is due never gets a reply.
     for _ in 0..1_000 {
         store.fail_next_of(Kind::Other, Fault::LoseRequest);
     }
     let job = lock(&client, "job");
     let turn = spawn(async move { job.once_per(Period::of(TTL)).await.map(drop) });
-    until(|| store.requests(Kind::Other) > 0).await;
+    wait_until(|| store.requests(Kind::Other) > 0).await;
+
+    // The client closes while it holds the lock for that check.
     client.close().await;
     assert_eq!(turn.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
     assert!(is_free(&store, "job"));
@@ -70,9 +79,13 @@ async fn a_waiting_multi_lock_releases_its_members_also_while_it_blocks_in_the_s
     for store in [MemoryStore::new(), blocking.build()] {
         let client = connect(&store).await;
         let _held = lock(&connect(&store).await, "b").acquire().await.unwrap();
+
+        // The multi-lock gets `a` and waits for `b`. With the rival's acquire, that is three
+        // requests.
         let both = MultiLock::new([lock(&client, "a"), lock(&client, "b")]).unwrap();
         let waiting = spawn(async move { both.acquire().await.map(drop) });
-        until(|| store.requests(Kind::Acquire) >= 3).await;
+        wait_until(|| store.requests(Kind::Acquire) >= 3).await;
+
         client.close().await;
         assert_eq!(waiting.await.unwrap().unwrap_err().kind(), ErrorKind::Closed);
         assert!(is_free(&store, "a") && !is_free(&store, "b"));
@@ -83,23 +96,31 @@ async fn a_waiting_multi_lock_releases_its_members_also_while_it_blocks_in_the_s
 async fn a_closing_store_takes_no_new_request_and_ends_its_renewals() {
     let store = Stalling { store: MemoryStore::new(), renewing: Arc::new(watch::channel(()).0) };
     let client = connect(&store).await;
+
+    // Start a renewal that never ends.
     let brief = Lock::builder(client.clone(), "brief").ttl(Duration::from_secs(12));
     let _renewed = brief.build().unwrap().acquire().await.unwrap();
-    until(|| store.renewing.receiver_count() > 0).await;
+    wait_until(|| store.renewing.receiver_count() > 0).await;
+
+    // Start a release whose reply is held back, so that the close cannot finish yet.
     let release = Gate::new();
     store.store.fail_next_of(Kind::Release, Fault::HoldAnswer(release.clone()));
     drop(lock(&client, "job").acquire().await.unwrap());
     release.arrived(1).await;
 
+    // A new request is rejected, and does not reach the store.
     let closing = client.close();
     let admitted = client.fences().unwrap().admit(b"job", Token::MIN).await;
     assert_eq!(admitted.unwrap_err().kind(), ErrorKind::Closed);
     assert_eq!(store.store.requests(Kind::Other), 0);
-    // A task on Tenure's thread runs after those that the close has woken.
+
+    // Connecting runs a task on Tenure's thread, after the tasks that the close has woken. By then,
+    // the renewal must have been dropped.
     for _ in 0..2 {
         connect(&store).await;
     }
     assert_eq!(store.renewing.receiver_count(), 0);
+
     release.open();
     closing.await;
 }
@@ -117,7 +138,7 @@ fn is_free(store: &MemoryStore, name: &str) -> bool {
     store.holder(&LockName::new(name).unwrap()).is_none()
 }
 
-async fn until(condition: impl Fn() -> bool) {
+async fn wait_until(condition: impl Fn() -> bool) {
     for _ in 0..12_000 {
         if condition() {
             return;

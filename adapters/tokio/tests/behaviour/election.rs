@@ -18,6 +18,7 @@ async fn observer_sees_each_leader_and_value() {
     let election = election(&store, &clock);
     let mut leaders = election.observe();
 
+    // The observer sees the first leader, and then its new value.
     let first = election.campaign("one").await.unwrap();
     assert_eq!(
         token_and_value(soon(leaders.changed()).await),
@@ -29,6 +30,7 @@ async fn observer_sees_each_leader_and_value() {
         Some((first.token().get(), "uno".into()))
     );
 
+    // The first leader resigns, and the observer sees the second, whose token is 2.
     let next = tokio::spawn(async move { election.campaign("two").await.unwrap() });
     assert!(first.resign().await.confirmed);
     let second = soon(next).await.unwrap();
@@ -39,6 +41,8 @@ async fn observer_sees_each_leader_and_value() {
     }
     assert_eq!(token_and_value(last), Some((2, "two".into())));
     assert!(second.run(async { 7 }).await.is_ok());
+
+    // Dropping the leadership leaves no leader.
     drop(second);
     assert_eq!(soon(leaders.changed()).await, None);
 }
@@ -61,6 +65,8 @@ async fn disconnected_observer_reports_no_leader_within_a_ttl() {
     let leadership = election.campaign("here").await.unwrap();
     let mut leaders = election.observe();
     assert!(soon(leaders.changed()).await.is_some());
+
+    // The store stops replying. The observer must not keep reporting the old leader.
     let since = clock.elapsed();
     store.fail_all(Some(Fault::LoseRequest));
     assert_eq!(soon(leaders.changed()).await, None);

@@ -28,6 +28,7 @@ async fn a_timeout_includes_the_connection_error() {
     let error = lock.try_acquire().await.unwrap_err();
     assert!(error.to_string().contains("connection refused"), "{error}");
 
+    // An acquire that retries until its timeout reports the same cause.
     let timeout = Duration::from_secs(30);
     let error = lock.acquire_timeout(timeout).await.unwrap_err();
     assert!(error.to_string().contains("connection refused"), "{error}");
@@ -84,8 +85,8 @@ async fn build_rejects_unmet_requirements() {
     assert!(matches!(error, LockError::Unmet(_)));
     assert!(error.to_string().contains("fencing"), "{error}");
 
-    let modest = store.builder(&clock).require(Fencing::LostWithData).require(Tenancy::Term);
-    assert!(modest.build().is_ok());
+    let satisfiable = store.builder(&clock).require(Fencing::LostWithData).require(Tenancy::Term);
+    assert!(satisfiable.build().is_ok());
 }
 
 #[test]
@@ -105,5 +106,7 @@ async fn the_lease_expires_on_time_if_the_store_panics() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     store.set_behaviour(Behaviour::Panicking);
     soon(guard.lost()).await;
+    // The deadline is the TTL of 10 s, minus 10 ms for drift and 1 ms each for the store's clock
+    // tick and the margin.
     assert!(on_time(clock.elapsed(), Duration::from_millis(9_988)), "{:?}", clock.elapsed());
 }

@@ -18,7 +18,8 @@ use crate::{
     time::{FaultyClock, VirtualClock, on_time, soon},
 };
 
-/// The TTL of 10 s, minus 1,000 ppm of drift, and 1 ms each for the store's tick and the margin.
+/// The deadline of a lease granted at time 0: the TTL of 10 s, minus 10 ms for drift (1,000 ppm),
+/// and 1 ms each for the store's clock tick and the safety margin.
 const DEADLINE: Duration = Duration::from_millis(9_988);
 const GRACE: Duration = Duration::from_secs(1);
 
@@ -29,12 +30,14 @@ async fn renewals_keep_the_lease_for_many_ttls() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     let token = guard.token();
 
+    // Hold the lease for 100 s, which is ten TTLs.
     for _ in 0..100 {
         sleep(Duration::from_secs(1)).await;
         assert_eq!(guard.held().unwrap().token, token);
         assert!(guard.remaining().unwrap() > Duration::from_secs(6));
         assert!(!store.is_free());
     }
+
     let renewals = store.requests().iter().filter(|request| **request == "renew").count();
     assert!((29..=31).contains(&renewals), "expected three per TTL: {renewals}");
 }
@@ -47,6 +50,7 @@ async fn the_status_reports_every_renewal() {
     let mut status = guard.status();
     let mut last = Duration::ZERO;
 
+    // Each renewal moves the deadline later.
     for _ in 0..5 {
         let update = soon(status.changed()).await;
         let Some(Status::Held { basis: Basis::Term { until } }) = update else {
@@ -73,6 +77,7 @@ async fn until(status: &mut StatusReceiver, wanted: impl Fn(Status) -> bool) {
 /// Renewals may be delayed to share a batch, but the warning never is, whatever the grace period.
 #[tokio::test(start_paused = true)]
 async fn the_warning_is_on_time() {
+    // These grace periods are not round, so the warning's time is not round either.
     for grace in [3_007, 3_041].map(Duration::from_millis) {
         let store = TestStore::new();
         let clock = VirtualClock::new();
@@ -94,15 +99,18 @@ async fn a_silent_store_stops_the_holder_at_its_deadline() {
     let token = guard.cancellation_token();
     store.set_behaviour(Behaviour::LosesRequests);
 
+    // First a renewal times out. The lease is at risk, but the work may go on.
     until(&mut status, |status| status == Status::AtRisk).await;
     assert!(guard.held().is_some() && !token.is_cancelled());
 
+    // Then the grace period begins, and the work is asked to stop.
     let stopping = soon(guard.stopping()).await;
     assert!(on_time(clock.elapsed(), DEADLINE - GRACE), "{:?}", clock.elapsed());
     assert!(stopping.remaining <= GRACE && stopping.remaining > GRACE * 9 / 10);
     assert!(guard.held().is_some());
     token.cancelled().await;
 
+    // Finally the deadline passes.
     assert_eq!(soon(guard.lost()).await, LossReason::Expired);
     assert!(on_time(clock.elapsed(), DEADLINE), "{:?}", clock.elapsed());
     assert_eq!((guard.held(), guard.remaining()), (None, None));
@@ -124,6 +132,8 @@ async fn the_lease_survives_a_short_outage() {
     store.set_behaviour(Behaviour::Unreachable("connection refused"));
     until(&mut status, |status| status == Status::AtRisk).await;
     assert_eq!(*last_failure.borrow(), "connection refused");
+
+    // The store comes back before the grace period, and the renewals resume.
     store.set_behaviour(Behaviour::Healthy);
     until(&mut status, |status| matches!(status, Status::Held { .. })).await;
     sleep(Duration::from_secs(60)).await;
@@ -137,7 +147,8 @@ async fn a_flushed_lease_is_lost_at_the_next_renewal() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     store.flush();
     assert_eq!(soon(guard.lost()).await, LossReason::Gone);
-    // A renewal may be delayed a little to share a batch.
+    // The first renewal is due after a third of the TTL. It may be delayed a little to share a
+    // batch.
     let third = Duration::from_secs(10) / 3;
     assert!((third..third + Duration::from_millis(65)).contains(&clock.elapsed()));
 }

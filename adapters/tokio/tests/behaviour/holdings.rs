@@ -1,4 +1,5 @@
-//! What the guards of composed locks tell about their members, and how they fence them.
+//! What the guard of a reader, a permit or a multi-lock reports about its members, and how it
+//! installs and checks their fences. A `Holding` describes one member's grant.
 
 use tenure::{
     ErrorKind, FenceError, Holding, LossReason, Member, MultiGuard, MultiLock, RwLock, Semaphore,
@@ -36,6 +37,7 @@ async fn a_member_is_found_by_its_lock_or_any_form_of_its_name() {
         guard.get(String::from("c")),
         guard.get(b"a".as_slice()),
     ];
+
     let names = found.map(|holding| holding.unwrap().name().to_string());
     assert_eq!(names, ["a", "b", "c", "a", "b", "c", "a"]);
     assert!(guard.get("d").is_none());
@@ -53,6 +55,8 @@ async fn each_permit_has_its_own_slot_and_read_token() {
     let mut slots: Vec<_> = permits.iter().map(|permit| permit.slot()).collect();
     slots.sort_unstable();
     assert_eq!(slots, [0, 1, 2]);
+
+    // A reader is not a permit, so it has no slot.
     let reader = world.rw_lock().read().await.unwrap();
     assert_eq!(reader.holdings()[0].slot(), None);
 }
@@ -66,6 +70,7 @@ async fn debug_output_shows_names_modes_and_tokens() {
     for (member, mode) in members {
         assert!(format!("{member:?}").contains(&format!("mode: {mode:?}")), "{member:?}");
     }
+
     let guard = world.multi(["a", "b"]).acquire().await.unwrap();
     let expected = format!("name: {:?}, token: {:?}", name("b"), Some(guard.token("b")));
     assert!(format!("{guard:?}").contains(&expected), "{guard:?}");
@@ -79,6 +84,8 @@ async fn readers_and_writers_are_told_of_a_token_below_a_remembered_one() {
         went_back.map(|tokens| (tokens.seen.get(), tokens.got.get()))
     };
     assert_eq!(seen_and_got(lock.read().await.unwrap().into()), None);
+
+    // After a token of 7 was seen, the store's next tokens, 2 and 3, have gone backwards.
     lock.remember(Token::new(7).unwrap());
     assert_eq!(seen_and_got(lock.read().await.unwrap().into()), Some((7, 2)));
     assert_eq!(seen_and_got(lock.write().await.unwrap().into()), Some((7, 3)));
@@ -86,12 +93,15 @@ async fn readers_and_writers_are_told_of_a_token_below_a_remembered_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_later_writer_of_any_member_fences_off_the_guard() {
+    // `b~slot~0` is the lock of the semaphore's only slot.
     for overtaken in ["a", "b", "b~slot~0", "c"] {
         let world = World::new(Waiting::Poll);
         let permit = Semaphore::from_lock(world.lock("b"), 1).unwrap();
         let all = MultiLock::new([world.rw_lock().reader(), permit.into(), world.lock("c").into()]);
         let guard = all.unwrap().acquire().await.unwrap();
         assert_eq!(fence_errors(&guard).await, [None; 2]);
+
+        // Another client takes one of the locks, and installs its newer token.
         assert!(world.store.break_lease(&name(overtaken)).is_some());
         world.lock(overtaken).try_acquire().await.unwrap().install_fence().await.unwrap();
         assert_eq!(fence_errors(&guard).await, [Some(ErrorKind::StaleToken); 2], "{overtaken}");
@@ -105,10 +115,13 @@ async fn a_reader_fences_off_an_earlier_writer() {
     writer.install_fence().await.unwrap();
     assert!(world.store.break_lease(&name("a")).is_some());
     let reader = world.rw_lock().try_read().await.unwrap();
+
+    // The old writer passes the fence until the reader installs its token.
     assert!(writer.check_fence().await.is_ok());
     reader.install_fence().await.unwrap();
     assert_eq!(writer.check_fence().await.unwrap_err().kind(), ErrorKind::StaleToken);
 
+    // A check whose request is lost reports the store's error, and not a stale token.
     world.store.fail_next_of(Kind::Other, Fault::LoseRequest);
     assert!(matches!(reader.check_fence().await, Err(FenceError::Store(_))));
 }
@@ -120,6 +133,7 @@ async fn without_fences_for_readers_a_permit_is_fenced_and_a_reader_is_refused()
     let reader = RwLock::from_lock(lock.clone()).unwrap().read().await.unwrap();
     assert_eq!(fence_errors(&reader).await, [Some(ErrorKind::Unsupported); 2]);
 
+    // A permit is fenced by its slot, so it does not need fences for readers.
     let semaphore = Semaphore::from_lock(lock, 1).unwrap();
     let earlier = semaphore.acquire().await.unwrap();
     assert!(world.store.break_lease(&name("a~slot~0")).is_some());
@@ -136,6 +150,8 @@ async fn work_that_outlasts_one_member_is_reported_as_lost() {
     let brief = world.builder("b").clock(clock.clone()).build().unwrap();
     let long = world.builder("a").ttl(10 * TTL).clock(clock.clone()).build().unwrap();
     let both = MultiLock::new([long, brief]).unwrap();
+
+    // The pause outlasts the lease of `b`, but not that of `a`.
     let result = both
         .with(async |guard| {
             assert_eq!(guard.check(), Ok(()));
@@ -153,7 +169,7 @@ async fn every_lease_has_its_descriptor_in_its_own_mode() {
     let world = World::new(Waiting::Poll);
     let lock = |name| Wrapped::new(&world).builder(&world, name).build().unwrap();
     let permit = Semaphore::from_lock(lock("b"), 1).unwrap();
-    // The last has no descriptor.
+    // `Wrapped` gives its locks file descriptors. The lock `c` is not wrapped, so it has none.
     let members = [Member::reader(lock("a")).unwrap(), permit.into(), world.lock("c").into()];
     let guard = MultiLock::new(members).unwrap().acquire().await.unwrap();
     let read = |descriptor| std::io::read_to_string(std::fs::File::from(descriptor)).unwrap();

@@ -1,4 +1,8 @@
-//! The waiters of one process for a semaphore.
+//! The local queue of a semaphore, in which the waiters of one process line up.
+//!
+//! The queue has one *place* for each slot. A caller asks the store only when it has a place, and
+//! keeps the place while it holds the permit. `elsewhere` returns the same semaphore as another
+//! process would have it.
 
 use std::{
     cell::{Cell, RefCell},
@@ -18,6 +22,7 @@ use crate::{
     wrapped::{Wrapped, elsewhere},
 };
 
+/// Returns how many acquire and enqueue requests the store has received.
 fn acquires(world: &World) -> u64 {
     world.store.requests(Kind::Acquire) + world.store.requests(Kind::Enqueue)
 }
@@ -37,7 +42,8 @@ async fn waiters_are_granted_in_order_and_ask_only_for_a_free_slot() {
 
         join_all((0..300).map(task)).await;
         assert!(order.take().into_iter().eq(0..300), "{waiting:?}");
-        // One for the slot, and one for the shared hold.
+        // Each permit costs two acquires: one for the slot, and one for the shared hold on the
+        // name.
         assert_eq!(acquires(&world), 2 * 300, "{waiting:?}, limit {limit}");
         world.assert_becomes_empty().await;
     }
@@ -50,9 +56,12 @@ async fn behind_another_process_one_waiter_asks_the_store_and_the_order_is_kept(
     {
         let world = World::new(waiting);
         let order = RefCell::new(Vec::new());
+
+        // Another process holds all 12 permits.
         let other = elsewhere(&world, 12);
         let mut held = join_all((0..12).map(async |_| other.acquire().await.unwrap())).await;
 
+        // Twenty waiters arrive a second apart. After the last, the other process frees one permit.
         let task = async |number: u32| {
             sleep(SECOND * number).await;
             let permit = world.semaphore(12).acquire().await.unwrap();
@@ -89,6 +98,7 @@ async fn after_a_refusal_a_crowd_fills_the_free_slots_in_few_round_trips() {
     let (granted, freed) = tokio::join!(join_all((0..LIMIT).map(|_| permits.acquire())), release);
     assert!(granted.iter().all(Result::is_ok));
     let waited = world.clock.elapsed() - freed;
+    // A round trip takes 10 ms, so 64 permits took fewer than 32 round trips.
     assert!(waited < 32 * 10 * MS, "{waited:?}");
 }
 
@@ -131,7 +141,9 @@ async fn a_lost_permit_frees_its_place_while_its_guard_is_kept() {
     world.store.break_lease(&name("a~slot~0"));
     let next = timeout(TTL, world.semaphore(1).acquire()).await.unwrap().unwrap();
     assert!(lost.check().is_err() && next.token() > lost.token());
-    // Dropping it frees no second place.
+
+    // Dropping the lost permit must not free its place again. If it did, the next waiter would ask
+    // the store.
     drop(lost);
     sleep(SECOND).await;
     let before = acquires(&world);
@@ -144,6 +156,8 @@ async fn a_try_asks_the_store_even_if_the_local_places_are_taken() {
     let world = World::new(Waiting::Poll);
     let _unaware = world.semaphore(1).acquire().await.unwrap();
     assert!(is_busy(world.semaphore(1).try_acquire().await));
+
+    // The holder does not know that its lease is broken, so it still has the only place.
     world.store.break_lease(&name("a~slot~0"));
     assert!(world.semaphore(1).try_acquire().await.is_ok());
 }
@@ -154,6 +168,8 @@ async fn waiters_that_give_up_leave_no_place_taken() {
     let permits = world.semaphore(2);
     let other = elsewhere(&world, 2);
     let held = (permits.acquire().await.unwrap(), other.acquire().await.unwrap());
+
+    // Eight waiters time out, and the futures of eight more are dropped.
     let timed_out = join_all((1..9).map(|number| permits.acquire_timeout(SECOND * number)));
     let dropped = join_all((1..9).map(|number| timeout(SECOND * number, permits.acquire())));
     let (timed_out, dropped) = tokio::join!(timed_out, dropped);

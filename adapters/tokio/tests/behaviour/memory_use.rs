@@ -23,6 +23,8 @@ async fn a_held_lease_takes_about_1_100_bytes_and_a_released_one_none() {
     let guarantees =
         Guarantees::new(Fencing::None, Tenancy::Term, Failover::Impossible, Fairness::None);
     let store = Arc::new(GrantsEverything(guarantees));
+
+    // Hold many leases, with a TTL so long that none is renewed.
     let before = ALLOCATED.get();
     let mut guards = Vec::new();
     for number in 0..LEASES {
@@ -35,6 +37,7 @@ async fn a_held_lease_takes_about_1_100_bytes_and_a_released_one_none() {
     // The count is about 1,130, and varies by a few bytes between runs.
     assert!((500..1_160).contains(&each), "{each} bytes each");
 
+    // After the releases, less than one byte for each lease remains.
     for guard in guards {
         assert!(guard.release().await.confirmed);
     }
@@ -43,16 +46,18 @@ async fn a_held_lease_takes_about_1_100_bytes_and_a_released_one_none() {
 }
 
 thread_local! {
+    /// How many bytes this thread has allocated and not yet freed.
     static ALLOCATED: Cell<isize> = const { Cell::new(0) };
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-struct Counting;
+/// An allocator that keeps `ALLOCATED` up to date.
+struct CountingAllocator;
 
 // SAFETY: every call is passed on to the system's allocator.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATED.set(ALLOCATED.get() + cost(layout));
         // SAFETY: the caller's obligations are the same.
@@ -66,7 +71,8 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// Returns the size of the block in glibc's allocator.
+/// Returns the size of the block in glibc's allocator, which adds an 8-byte header, rounds up to 16
+/// bytes, and uses at least 32.
 fn cost(layout: Layout) -> isize {
     (layout.size() + 8).next_multiple_of(16).max(32).cast_signed()
 }

@@ -28,16 +28,23 @@ async fn lease_events_are_counted() {
     let store = TestStore::new();
     let clock = VirtualClock::new();
     let lock = store.lock(&clock);
+
+    // One acquire succeeds, and one finds the lock taken.
     let guard = lock.acquire().await.unwrap();
     assert!(lock.acquire_timeout(Duration::from_secs(3)).await.is_err());
+
+    // The first renewal, after a third of the 10 s TTL, fails and then recovers: a near miss.
     store.set_behaviour(Behaviour::Unreachable("connection refused"));
     sleep(Duration::from_secs(1)).await;
     store.set_behaviour(Behaviour::Healthy);
     sleep(Duration::from_secs(2)).await;
+
+    // The host is suspended beyond the deadline, so a timer is late and the lease expires.
     clock.suspend(Duration::from_secs(60));
     eventually("lost", || guard.held().is_none()).await;
     sleep(Duration::from_secs(1)).await;
 
+    // The one successful renewal had 5 to 7 s to spare. Every other event happened once.
     let margins = counts.take(RENEW_MARGIN);
     assert_eq!(margins.len(), 1);
     assert!((5.0..7.0).contains(&margins[0]), "{margins:?}");
@@ -53,10 +60,12 @@ async fn lease_events_are_counted() {
 struct Counts(Arc<Mutex<BTreeMap<String, Vec<f64>>>>);
 
 impl Counts {
+    /// Removes and returns the values of the metric `name`.
     fn take(&self, name: &str) -> Vec<f64> {
         self.0.lock().unwrap().remove(name).unwrap_or_default()
     }
 
+    /// Returns the metrics that have not been taken.
     fn rest(&self) -> BTreeMap<String, Vec<f64>> {
         self.0.lock().unwrap().clone()
     }
@@ -68,6 +77,7 @@ impl Counts {
     }
 }
 
+/// A counter or histogram that appends its values to `counts`.
 struct Entry {
     counts: Counts,
     name: String,

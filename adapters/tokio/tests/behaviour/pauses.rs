@@ -1,4 +1,8 @@
-//! `tenure::testing`, and `MemoryStore::lose`.
+//! Tests `tenure::testing` and `MemoryStore::lose`.
+//!
+//! `explore_pauses` pauses a holder at each checkpoint of its work, takes its lease away, and lets
+//! a rival do the same work. The work here is a bank deposit, written correctly or with a typical
+//! fencing mistake, which the exploration must find.
 
 use std::{
     cell::{Cell, RefCell},
@@ -18,13 +22,19 @@ use crate::time::VirtualClock;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
+/// A way to get the deposit's fencing wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mistake {
     None,
+    /// The write relies on `Guard::check`, and skips the fence.
     LeaseCheckOnly,
+    /// The token is not installed before the read.
     NoInstall,
+    /// The token is installed only after the balance was read.
     InstallAfterRead,
+    /// The fence check and the write are separate requests.
     FenceApartFromWrite,
+    /// The deposit reports success although the fence rejected it.
     RejectionIgnored,
 }
 
@@ -36,6 +46,7 @@ const MISTAKES: [Mistake; 5] = [
     Mistake::RejectionIgnored,
 ];
 
+/// The resource that the lock protects.
 #[derive(Default)]
 struct Bank {
     balance: Cell<u32>,
@@ -45,6 +56,7 @@ struct Bank {
 }
 
 impl Bank {
+    /// Stands for one request to the bank, before which the holder may be paused.
     async fn request(&self, label: &str) {
         if self.sleeps {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -53,6 +65,7 @@ impl Bank {
         }
     }
 
+    /// Adds 1 to the balance by reading and then writing it, with `mistake`.
     async fn deposit(&self, guard: &Guard, mistake: Mistake) -> Result {
         let admit = || self.fence.borrow_mut().admit(guard.token());
 
@@ -82,6 +95,7 @@ impl Bank {
         Ok(())
     }
 
+    /// Returns an exploration which checks that the balance counts exactly the successful deposits.
     fn explore(&self, mistake: Mistake) -> ExplorePauses<'_, ()> {
         let setup = async || {
             self.balance.set(0);
@@ -112,6 +126,7 @@ fn unchecked<'a>(work: impl AsyncFn(Arc<dyn Store>) -> Result + 'a) -> ExplorePa
     explore_pauses(async || {}, work, async |_, _| {})
 }
 
+/// Asserts that `test` fails with a message that contains `text`, and returns the error.
 async fn failure(test: ExplorePauses<'_, ()>, text: &str) -> ExplorationError {
     let error = test.await.unwrap_err();
     assert!(error.to_string().contains(text), "{error}");
@@ -125,6 +140,7 @@ async fn a_correct_deposit_passes_and_each_mistake_is_found() {
         let report = bank.explore(Mistake::None).await.unwrap();
         assert_eq!((report.schedules, report.blocked), (40, 0));
 
+        // Each mistake is found, and replaying its schedule gives the same error.
         for mistake in MISTAKES {
             let found = failure(bank.explore(mistake), "the check failed after A").await;
             let replayed = bank.explore(mistake).replay(found.replay().unwrap()).await;

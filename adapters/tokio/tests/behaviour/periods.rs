@@ -1,4 +1,8 @@
 //! Jobs that run once per period.
+//!
+//! A job's *record* is the time until which it counts as done, in seconds since the Unix epoch. The
+//! store keeps it as the token of the fence `job~done`. Most tests use the hourly period from 7,200
+//! s (02:00) to 10,800 s (03:00).
 
 use std::{
     collections::HashMap,
@@ -35,6 +39,7 @@ struct Fenced {
 #[derive(Debug, Default)]
 struct State {
     fences: HashMap<Vec<u8>, Fence>,
+    /// How many of the next fence requests get no reply.
     lost_requests: u32,
     refusing: bool,
     delay: Duration,
@@ -49,6 +54,7 @@ impl Fenced {
         Lock::builder(self.clone(), "job").clock(VirtualClock::new()).build().unwrap()
     }
 
+    /// Returns the job's record.
     fn record(&self) -> u64 {
         self.state.lock().unwrap().fences[&b"job~done"[..]].highest().unwrap().get()
     }
@@ -94,12 +100,13 @@ impl Fences for Fenced {
     }
 }
 
+/// Returns the time `seconds` after the Unix epoch.
 fn at(seconds: u64) -> SystemTime {
     UNIX_EPOCH + Duration::from_secs(seconds)
 }
 
 /// Runs the job successfully if it is due, and returns whether it ran.
-async fn runs(lock: &Lock, period: Period) -> bool {
+async fn run_if_due(lock: &Lock, period: Period) -> bool {
     let Some(turn) = lock.once_per(period).await.unwrap() else { return false };
     turn.done().await.unwrap();
     true
@@ -107,11 +114,14 @@ async fn runs(lock: &Lock, period: Period) -> bool {
 
 #[test]
 fn periods_count_from_the_epoch_and_the_offset() {
+    // Returns the start and end of the hourly period that contains `time`. Both arguments are
+    // seconds.
     let bounds = |offset, time| {
         let period = Period::of(HOUR).offset(Duration::from_secs(offset)).due(at(time));
         let due = period.current(Fenced::new(), "job").unwrap();
         (due.start(), due.end())
     };
+
     assert_eq!(bounds(0, 7_200), (at(7_200), at(10_800)));
     assert_eq!(bounds(0, 10_799), (at(7_200), at(10_800)));
     assert_eq!(bounds(600, 7_799), (at(4_200), at(7_800)));
@@ -124,12 +134,18 @@ async fn a_period_that_is_done_stays_done() {
     let store = Fenced::new();
     let lock = store.lock();
     let hourly = |time| Period::of(HOUR).due(at(time));
-    assert!(runs(&lock, hourly(7_300)).await);
+
+    // A successful run records the end of its period.
+    assert!(run_if_due(&lock, hourly(7_300)).await);
     assert_eq!(store.record(), 10_800);
-    assert!(!runs(&lock, hourly(7_200)).await && !runs(&lock, hourly(10_799)).await);
+
+    // The job is then skipped from the first second of that period to the last.
+    assert!(!run_if_due(&lock, hourly(7_200)).await && !run_if_due(&lock, hourly(10_799)).await);
     assert!(store.locks.is_free());
-    assert!(runs(&lock, hourly(10_800)).await);
-    assert!(!runs(&lock, hourly(7_300)).await);
+
+    // It runs in the next period, and the earlier period stays done.
+    assert!(run_if_due(&lock, hourly(10_800)).await);
+    assert!(!run_if_due(&lock, hourly(7_300)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -139,7 +155,9 @@ async fn a_waiter_takes_over_only_after_a_failure() {
         let period = Period::of(HOUR).due(at(7_200));
         let turn = lock.once_per(period).await.unwrap().unwrap();
         assert_eq!(lock.try_once_per(period).await.unwrap_err().kind(), ErrorKind::Busy);
-        let (standby_ran, _) = tokio::join!(runs(&lock, period), async {
+
+        // A standby waits for the lock while the first run ends.
+        let (standby_ran, _) = tokio::join!(run_if_due(&lock, period), async {
             if succeeds { turn.done().await.unwrap() } else { turn.release().await }
         });
         assert_eq!(standby_ran, !succeeds);
@@ -151,7 +169,7 @@ async fn without_retries_a_failed_run_counts() {
     let lock = Fenced::new().lock();
     let period = Period::of(HOUR).due(at(7_200));
     lock.once_per(period.no_retry()).await.unwrap().unwrap().release().await;
-    assert!(!runs(&lock, period).await);
+    assert!(!run_if_due(&lock, period).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -160,9 +178,9 @@ async fn a_minimum_interval_counts_from_the_start_of_any_run() {
     let hourly = Period::at_least(HOUR);
     let start = at(7_300) + Duration::from_millis(500);
     lock.once_per(hourly.due(start)).await.unwrap().unwrap().release().await;
-    assert!(!runs(&lock, hourly.due(start + HOUR - Duration::from_millis(1))).await);
-    assert!(runs(&lock, hourly.due(start + HOUR + Duration::from_secs(1))).await);
-    assert!(runs(&lock, hourly).await && !runs(&lock, hourly).await);
+    assert!(!run_if_due(&lock, hourly.due(start + HOUR - Duration::from_millis(1))).await);
+    assert!(run_if_due(&lock, hourly.due(start + HOUR + Duration::from_secs(1))).await);
+    assert!(run_if_due(&lock, hourly).await && !run_if_due(&lock, hourly).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -171,9 +189,9 @@ async fn a_record_far_ahead_is_an_error() {
     let store = Fenced::new();
     let hourly = Period::of(HOUR);
     let lock = store.lock();
-    assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR / 2)).await);
-    assert!(!runs(&lock, hourly).await);
-    assert!(runs(&lock, hourly.due(SystemTime::now() + HOUR * 5)).await);
+    assert!(run_if_due(&lock, hourly.due(SystemTime::now() + HOUR / 2)).await);
+    assert!(!run_if_due(&lock, hourly).await);
+    assert!(run_if_due(&lock, hourly.due(SystemTime::now() + HOUR * 5)).await);
     let error = lock.once_per(hourly).await.unwrap_err();
     assert!(matches!(error, TurnError::RecordAhead { .. }), "{error}");
     assert!(
@@ -215,7 +233,7 @@ async fn bad_periods_and_stores_without_fences_are_refused() {
     {
         assert_eq!(lock.once_per(period).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
     }
-    assert!(runs(&lock, Period::of(Duration::from_secs(u64::MAX))).await);
+    assert!(run_if_due(&lock, Period::of(Duration::from_secs(u64::MAX))).await);
     let unfenced = Lock::new(TestStore::new(), "job").unwrap();
     assert_eq!(
         unfenced.once_per(Period::of(HOUR)).await.unwrap_err().kind(),
@@ -247,9 +265,9 @@ async fn a_period_on_several_locks_is_recorded_for_the_first() {
 #[tokio::test(start_paused = true)]
 async fn a_run_after_the_record_is_due_whatever_its_period() {
     let lock = Fenced::new().lock();
-    assert!(runs(&lock, Period::of(HOUR).due(at(7_300))).await);
-    assert!(runs(&lock, Period::of(HOUR).offset(600 * SECOND).due(at(10_900))).await);
-    assert!(runs(&lock, Period::of(24 * HOUR).due(at(11_400))).await);
+    assert!(run_if_due(&lock, Period::of(HOUR).due(at(7_300))).await);
+    assert!(run_if_due(&lock, Period::of(HOUR).offset(600 * SECOND).due(at(10_900))).await);
+    assert!(run_if_due(&lock, Period::of(24 * HOUR).due(at(11_400))).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -257,7 +275,7 @@ async fn a_failed_run_does_not_mark_earlier_periods_as_done() {
     let lock = Fenced::new().lock();
     let hourly = |time| Period::of(HOUR).due(at(time));
     lock.once_per(hourly(10_800)).await.unwrap().unwrap().release().await;
-    assert!(runs(&lock, hourly(7_200)).await);
+    assert!(run_if_due(&lock, hourly(7_200)).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -265,7 +283,7 @@ async fn a_skip_is_unexpected_unless_the_record_is_the_end_of_the_period() {
     let store = Fenced::new();
     let lock = store.lock();
     let hourly = |time| Period::of(HOUR).due(at(time));
-    assert!(runs(&lock, hourly(10_800)).await);
+    assert!(run_if_due(&lock, hourly(10_800)).await);
     let done = skipped(&lock, hourly(10_900)).await;
     assert_eq!((done.unexpected, done.until), (false, at(14_400)));
     assert!(done.to_string().contains("has already run") && store.locks.is_free());
@@ -282,8 +300,10 @@ async fn a_skip_is_unexpected_unless_the_record_is_the_end_of_the_period() {
 async fn explicit_periods_run_once_each() {
     let lock = Fenced::new().lock();
     let between = |start, end| Period::between(at(start), at(end));
-    assert!(runs(&lock, between(100, 130)).await && !runs(&lock, between(100, 130)).await);
-    assert!(runs(&lock, between(130, 900)).await);
+    assert!(
+        run_if_due(&lock, between(100, 130)).await && !run_if_due(&lock, between(100, 130)).await
+    );
+    assert!(run_if_due(&lock, between(130, 900)).await);
     for invalid in [between(900, 900), between(901, 900), between(900, 950).due(at(950))] {
         assert!(matches!(lock.once_per(invalid).await, Err(TurnError::InvalidBounds)));
     }

@@ -1,4 +1,6 @@
-//! The waiters of one process for a plain lock, on Tenure's thread and so in real time.
+//! The local queue of a plain lock, in which the waiters of one process line up.
+//!
+//! These stores run on Tenure's thread, so the tests use real time.
 
 use std::{
     cell::{Cell, RefCell},
@@ -24,7 +26,8 @@ use crate::{
     wrapped::Wrapped,
 };
 
-const RACING: [Waiting; 2] = [Waiting::Poll, Waiting::PollAndWatch];
+/// The kinds of store that have no queue, so that their waiters race for a free lock.
+const WITHOUT_QUEUE: [Waiting; 2] = [Waiting::Poll, Waiting::PollAndWatch];
 const HOUR: Duration = Duration::from_secs(3_600);
 
 fn store(waiting: Waiting) -> (MemoryStore, Client) {
@@ -45,7 +48,7 @@ async fn soon<F: Future>(future: F) -> F::Output {
     timeout(60 * SECOND, future).await.unwrap()
 }
 
-/// Returns an acquire that has reported that it waits.
+/// Starts an acquire, and returns its future once it has reported that the lock is taken.
 async fn waiting(
     builder: LockBuilder,
 ) -> Pin<Box<impl Future<Output = Result<Guard, AcquireError>>>> {
@@ -61,7 +64,9 @@ async fn waiting(
 #[tokio::test]
 async fn a_crowd_is_granted_in_order_with_two_requests_each() {
     let members: [fn(Lock) -> Member; 2] = [Member::from, Member::lazy_writer];
-    for (kind, member) in RACING.into_iter().flat_map(|kind| members.map(|member| (kind, member))) {
+    for (kind, member) in
+        WITHOUT_QUEUE.into_iter().flat_map(|kind| members.map(|member| (kind, member)))
+    {
         let (store, client) = store(kind);
         let grants = RefCell::new(Vec::new());
         let task = async |number: u32| {
@@ -72,6 +77,7 @@ async fn a_crowd_is_granted_in_order_with_two_requests_each() {
         };
 
         soon(join_all((0..100).map(task))).await;
+        // The callers' numbers and their tokens both rise.
         assert!(grants.take().is_sorted_by(|a, b| a.0 < b.0 && a.1 < b.1), "{kind:?}");
         let requests =
             [Kind::Acquire, Kind::Release, Kind::Watch].map(|request| store.requests(request));
@@ -86,14 +92,17 @@ async fn a_broken_lease_is_noticed_by_a_try_after_a_poll_pause_and_within_a_time
     let behind = waiting(builder(&client)).await;
     assert!(is_busy(lock(&client).try_acquire().await));
 
+    // The local holder does not know that its lease is broken. A single try asks the store anyway.
     store.break_lease(&name("a"));
     let _second = lock(&client).try_acquire().await.unwrap();
     drop(behind);
 
+    // So does a waiter without a timeout, after its poll pause.
     store.break_lease(&name("a"));
     let polling = builder(&client).poll_pause(MS, 50 * MS).build().unwrap();
     let _third = soon(polling.acquire()).await.unwrap();
 
+    // A waiter whose poll pause is longer than its timeout also asks before it gives up.
     store.break_lease(&name("a"));
     assert!(lock(&client).acquire_timeout(6 * SECOND).await.is_ok());
 }
@@ -103,14 +112,21 @@ async fn a_cancellation_a_timeout_and_a_detach_each_admit_the_next() {
     let (store, client) = store(Waiting::Poll);
     let holder = lock(&client).acquire().await.unwrap();
     let lock = lock(&client);
+
+    // Three waiters queue up: one that will be cancelled, one that is no longer polled, and one
+    // that times out.
     let cancelled = waiting(builder(&client)).await;
     let mut unpolled = Box::pin(lock.acquire_timeout(100 * MS));
     drop(poll_once(&mut unpolled).await);
     let Err(AcquireError::Busy(busy)) = lock.acquire_timeout(200 * MS).await else { panic!() };
     assert_eq!(busy.holder, Some(holder.token()));
+
+    // A fourth waits behind them. So far, only the holder has asked the store.
     let next = waiting(builder(&client)).await;
     drop(cancelled);
     assert_eq!(store.requests(Kind::Acquire), 1);
+
+    // Once the holder detaches, the remaining waiter asks the store and gets the lock.
     store.break_lease(&name("a"));
     holder.detach().await.unwrap();
     assert!(soon(next).await.is_ok());
@@ -121,6 +137,8 @@ async fn a_waiter_that_already_polls_asks_at_a_local_release() {
     let (store, client) = store(Waiting::Poll);
     let elsewhere = Lock::builder(store, "a").ttl(HOUR).build().unwrap().acquire().await.unwrap();
     let polling = waiting(builder(&client)).await;
+
+    // The other process's release wakes no waiter, but a release in this process does.
     elsewhere.release().await;
     drop(lock(&client).try_acquire().await.unwrap());
     assert!(soon(polling).await.is_ok());
@@ -136,6 +154,7 @@ async fn a_failing_store_is_reported_to_queued_waiters() {
     let second = builder(&client).on_failure(move |_| report.notify_one());
     let second = second.on_contended(|_| panic!("nobody holds it")).build().unwrap();
 
+    // Only the first waiter asks the store. The second must still learn of the failure.
     let behind = tokio::select! {
         biased;
         first = first.acquire() => panic!("{first:?}"),
@@ -159,7 +178,9 @@ async fn closing_the_store_ends_every_local_wait() {
 /// The other process is so distant that it loses every race for a release.
 #[tokio::test]
 async fn a_crowd_does_not_starve_another_process() {
-    for (kind, hold) in RACING.into_iter().flat_map(|kind| [(kind, 50 * MS), (kind, 600 * MS)]) {
+    for (kind, hold) in
+        WITHOUT_QUEUE.into_iter().flat_map(|kind| [(kind, 50 * MS), (kind, 600 * MS)])
+    {
         let world = World::new(kind);
         let done = Cell::new(false);
         let lock = builder(&client(&world.store)).poll_pause(20 * MS, 500 * MS).build().unwrap();

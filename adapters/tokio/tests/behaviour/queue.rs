@@ -20,6 +20,7 @@ async fn waiters_are_served_in_fifo_order() {
     let (store, clock) = store();
     let guard = lock(&store, &clock).acquire().await.unwrap();
 
+    // Five waiters arrive 10 ms apart.
     let served = Arc::new(Mutex::new(Vec::new()));
     let mut waiters = Vec::new();
     for number in 0..5 {
@@ -41,6 +42,7 @@ async fn waiters_are_served_in_fifo_order() {
         soon(waiter).await.unwrap();
     }
 
+    // They were served in that order, each with a higher token than the one before.
     eventually("nothing is left", || store.is_empty()).await;
     let served = served.lock().unwrap();
     assert!(served.is_sorted() && served.len() == 5, "{served:?}");
@@ -62,8 +64,11 @@ async fn on_contended_runs_only_behind_another_entry() {
             .build()
             .unwrap()
     };
+
     let guard = counting.acquire().await.unwrap();
     assert_eq!(reports.load(Ordering::SeqCst), 0);
+
+    // The second acquire is behind the holder's entry.
     assert!(counting.acquire_timeout(Duration::from_secs(1)).await.is_err());
     assert!(reports.load(Ordering::SeqCst) > 0);
     guard.release().await;

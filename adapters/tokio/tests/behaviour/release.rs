@@ -17,6 +17,7 @@ async fn a_dropped_guard_releases_in_the_background() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     let status = guard.status();
     let token = guard.cancellation_token();
+
     drop(guard);
     eventually("released", || store.is_free()).await;
     assert!(on_time(clock.elapsed(), Duration::ZERO), "{:?}", clock.elapsed());
@@ -32,11 +33,13 @@ async fn the_work_is_cancelled_before_the_release_is_sent() {
     store.set_latency(Duration::from_millis(100));
     let lock = store.lock(&clock);
 
+    // Dropping the guard cancels the work at once.
     let guard = lock.acquire().await.unwrap();
     let work = guard.cancellation_token();
     drop(guard);
     assert!(work.is_cancelled() && !store.is_free());
 
+    // An explicit release also cancels the work before its request has reached the store.
     let guard = lock.acquire().await.unwrap();
     let work = guard.cancellation_token();
     assert!(timeout(Duration::from_millis(10), guard.release()).await.is_err());
@@ -50,6 +53,7 @@ async fn a_guard_dropped_during_an_outage_is_released_after_it() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     store.set_behaviour(Behaviour::Unreachable("connection refused"));
     drop(guard);
+
     sleep(Duration::from_secs(1)).await;
     assert!(!store.is_free());
     store.set_behaviour(Behaviour::Healthy);
@@ -66,6 +70,8 @@ async fn a_refused_renewal_and_a_refused_release_are_retried() {
     let lock = store.builder(&clock).on_release_failure(report).build().unwrap();
     let ttl = lock.config().term();
     let guard = lock.acquire().await.unwrap();
+
+    // A refused renewal puts the lease at risk, and a retry recovers it.
     store.set_behaviour(Behaviour::Refusing("wrong password"));
     sleep(ttl / 2).await;
     assert_eq!(guard.status().borrow(), Status::AtRisk);
@@ -73,6 +79,7 @@ async fn a_refused_renewal_and_a_refused_release_are_retried() {
     sleep(ttl).await;
     assert!(guard.check().is_ok() && failures.try_recv().is_err());
 
+    // A refused release is reported, and a retry frees the lock long before it would expire.
     store.set_behaviour(Behaviour::Refusing("wrong password"));
     drop(guard);
     sleep(ttl / 8).await;
@@ -111,6 +118,7 @@ async fn a_release_does_not_wait_behind_a_hung_renewal() {
     let guard = store.lock(&clock).acquire().await.unwrap();
     store.set_behaviour(Behaviour::LosesRenewals);
     eventually("renewing", || store.requests().contains(&"renew")).await;
+
     let before = clock.elapsed();
     assert!(guard.release().await.confirmed);
     assert_eq!(clock.elapsed(), before);
@@ -138,6 +146,8 @@ async fn releasing_a_lost_lease_does_not_affect_its_successor() {
     soon(guard.lost()).await;
     store.set_behaviour(Behaviour::Healthy);
     sleep(Duration::from_secs(1)).await;
+
+    // Another client has the lock when the old holder releases.
     let successor = store.lock(&clock).acquire().await.unwrap();
     assert!(!guard.release().await.confirmed);
     assert!(successor.held().is_some());

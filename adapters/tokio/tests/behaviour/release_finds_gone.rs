@@ -1,4 +1,5 @@
-//! A loss that only the release reveals.
+//! A lease that is broken in the store before the holder's next renewal. The holder first learns of
+//! the loss from the reply to its release, and must report it.
 
 use std::time::Duration;
 
@@ -7,15 +8,19 @@ use tenure::{
 };
 use tenure_memory::{Fault, Kind, MemoryStore};
 
+/// The value that the protected work returns.
+const OUTPUT: u8 = 42;
+
+/// Stands for work during which the lease of `name` is broken. Returns the work's output.
 fn break_lease(store: &MemoryStore, name: &str) -> u8 {
     store.break_lease(&LockName::new(name).unwrap()).unwrap();
-    42
+    OUTPUT
 }
 
 #[track_caller]
 fn assert_lost(outcome: Result<u8, WithError<u8>>) {
     let Err(WithError::Lost { error, output }) = outcome else { panic!("{outcome:?}") };
-    assert_eq!((error.reason, output), (LossReason::Gone, Some(42)));
+    assert_eq!((error.reason, output), (LossReason::Gone, Some(OUTPUT)));
 }
 
 #[track_caller]
@@ -29,8 +34,10 @@ async fn scoped_forms_report_the_loss_and_keep_the_output() {
     let lock = |name| Lock::builder(store.clone(), name);
     let plain = lock("a").build().unwrap();
     assert_lost(plain.with(async |_| break_lease(&store, "a")).await);
+
     let limited = lock("a").at_most(Duration::from_secs(600)).build().unwrap();
     assert_lost(limited.with(async |_| break_lease(&store, "a")).await);
+
     let both = MultiLock::new([plain, lock("b").build().unwrap()]).unwrap();
     assert_lost(both.with(async |_| break_lease(&store, "b")).await);
 }

@@ -1,4 +1,7 @@
-//! `Request`, through which the command, Python and the C client acquire.
+//! `Request`, the general form of an acquire that the `tenure` command, the Python package and the
+//! C client use.
+//!
+//! `a~turnstile` is the lock that a waiting writer of `a` holds to keep out new readers.
 
 use std::{future::pending, time::Duration};
 
@@ -15,6 +18,7 @@ use crate::{
     wrapped::Wrapped,
 };
 
+/// Acquires `locks` with one request, and returns the guard.
 async fn granted(locks: impl IntoIterator<Item = (Lock, Access)>, timeout: Duration) -> MultiGuard {
     match Request::new(locks).unwrap().acquire(Some(timeout)).await.unwrap() {
         Outcome::Granted(guard, None) => guard,
@@ -39,6 +43,7 @@ async fn stream_of_readers(world: &World) -> JoinHandle<()> {
 #[tokio::test(start_paused = true)]
 async fn readers_do_not_starve_a_writer() {
     for waiting in ALL {
+        // The writer asks for `a` alone, or together with a lock whose name sorts before it.
         for names in [&["a"][..], &["a", "0"]] {
             let world = World::new(waiting);
             let stream = stream_of_readers(&world).await;
@@ -56,7 +61,7 @@ async fn a_paused_writer_is_not_starved() {
     let writer = granted([(world.lock("a"), Access::Exclusive)], 2 * TTL);
     let (_guard, (stream, _)) = tokio::join!(writer, async {
         sleep(SECOND).await;
-        // To the writer, a pause of a TTL looks like this.
+        // The writer loses its turnstile, as it would if it were paused for a TTL.
         assert!(world.store.break_lease(&name("a~turnstile")).is_some());
         let stream = stream_of_readers(&world).await;
         (stream, reader.release().await)
@@ -70,7 +75,7 @@ async fn no_turnstile_without_readers() {
         let world = World::new(waiting);
         let holder = world.lock("a").acquire().await.unwrap();
         let store = Wrapped::new(&world);
-        // A failed inspection shows no reader.
+        // An inspection that fails must not be taken as a sign of readers.
         store.fail_inspections(Some(Failure::Unknown));
         let writer = store.builder(&world, "a").identify(None).build().unwrap();
         let (guard, _) = tokio::join!(granted([(writer, Access::Exclusive)], TTL), async {
@@ -81,6 +86,8 @@ async fn no_turnstile_without_readers() {
             holder.release().await
         });
         guard.release().await;
+
+        // The turnstile's first token is still unused, so the writer never took it.
         let first = world.lock("a~turnstile").try_acquire().await.unwrap();
         assert_eq!(first.token().get(), 1, "{waiting:?}");
     }
@@ -97,6 +104,8 @@ async fn a_writer_notices_readers_that_come_after_a_long_wait() {
         () = async {
             sleep(TTL).await;
             holder.release().await;
+            // A reader gets in between two of the writer's polls. The writer notices within a
+            // second.
             let _reader = lock.read().await.unwrap();
             sleep(SECOND + MS).await;
             assert!(world.is_held("a~turnstile"));
@@ -106,6 +115,7 @@ async fn a_writer_notices_readers_that_come_after_a_long_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn the_checks_for_readers_slow_down_most_where_the_store_has_a_queue() {
+    // Each range is the expected number of inspections during a wait of 300 s.
     for (waiting, expected) in [(Waiting::Poll, 300..320), (Waiting::Queue, 10..30)] {
         let world = World::new(waiting);
         let _holder = world.lock("a").acquire().await.unwrap();
@@ -125,6 +135,8 @@ async fn status_shows_a_waiting_writer_and_its_label() {
             let status = async || admin::status(&world.store, &name("a")).await.unwrap();
             let reader = world.rw_lock().read().await.unwrap();
             assert_eq!(status().await.waiting_writer, None);
+
+            // The writer waits for the reader. It has a label only if it identifies itself.
             let builder = world.builder("a");
             let writer = if identifies { builder.identify(Some("migration")) } else { builder };
             let writer = granted([(writer.build().unwrap(), Access::Writer)], TTL);
@@ -148,13 +160,15 @@ async fn at_most_starts_at_the_last_grant() {
     let rival = world.lock("b").acquire().await.unwrap();
     let limited =
         |name| (world.builder(name).at_most(4 * SECOND).build().unwrap(), Access::Exclusive);
-    // Only the first has a limit, so nothing else sets a timer for it.
+    // Only `a` has a time limit, so no other member sets a timer for that time.
     let locks = [limited("a"), (world.lock("b"), Access::Exclusive)];
     let (guard, _) = tokio::join!(granted(locks, TTL), async {
         sleep(11 * SECOND).await;
         rival.release().await
     });
     assert_eq!(guard.token("a").get(), 1, "it was not acquired again");
+
+    // The last grant came at 11 s. The limit of 4 s has a grace period of 2 s, so it warns at 13 s.
     soon(guard.stopping()).await;
     assert!(on_time(world.clock.elapsed(), 13 * SECOND), "{:?}", world.clock.elapsed());
     assert!(soon(guard.run(pending::<()>())).await.is_err());

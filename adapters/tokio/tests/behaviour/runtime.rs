@@ -96,19 +96,21 @@ fn blocking_after_a_drop_does_not_delay_the_release() {
     let other = TestStore::new();
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
     let _kept = runtime.block_on(lock(&other).acquire()).unwrap();
-    // In the second round, the scheduler's task exists already.
+    // The first round may have to start the scheduler's task. In the second, it exists already.
     for _ in 0..2 {
         let guard = runtime.block_on(lock(&store).acquire()).unwrap();
-        let (free, freed) = mpsc::channel();
-        let blocks = runtime.spawn(async move {
+        let (free_sender, free_receiver) = mpsc::channel();
+
+        // A task drops the guard, and then blocks its worker thread until the lock is free.
+        let blocked_task = runtime.spawn(async move {
             drop(guard);
-            freed.recv_timeout(Duration::from_secs(10))
+            free_receiver.recv_timeout(Duration::from_secs(10))
         });
         while !store.is_free() {
             thread::yield_now();
         }
-        let _ = free.send(());
-        runtime.block_on(blocks).unwrap().expect("released while the worker was blocked");
+        let _ = free_sender.send(());
+        runtime.block_on(blocked_task).unwrap().expect("released while the worker was blocked");
     }
 }
 
@@ -117,15 +119,16 @@ async fn a_panicking_clock_does_not_affect_other_leases() {
     let store = TestStore::new();
     let clock = VirtualClock::new();
     let other = store.lock(&clock).acquire().await.unwrap();
-    // The clock panics at each reading in the life of a lease, whichever task reads it.
+
+    // Each round makes the clock panic at a later reading, whichever task reads it.
     for reading in 1..100 {
         let lock = Lock::builder(TestStore::new(), "lock").ttl(Duration::from_secs(10));
         let lock = lock.clock(FaultyClock::panicking_at(reading)).build().unwrap();
-        let life = tokio::spawn(async move {
+        let holder = tokio::spawn(async move {
             let _guard = lock.acquire().await;
             sleep(Duration::from_secs(9)).await;
         });
-        let _ = life.await;
+        let _ = holder.await;
     }
     assert!(other.held().is_some());
 }

@@ -17,10 +17,12 @@ async fn the_release_is_awaited_whatever_the_work_does() {
     store.set_latency(Duration::from_millis(100));
     let lock = store.lock(&clock);
 
+    // The work returns an error.
     let failed = lock.with(async |_| Err::<(), _>("no disk space")).await;
     assert_eq!(failed.unwrap(), Err("no disk space"));
     assert!(store.is_free());
 
+    // The work panics.
     let panicked = tokio::spawn(async move { lock.with(async |_| panic!("a bug")).await });
     assert!(panicked.await.unwrap_err().is_panic());
     assert!(store.is_free());
@@ -33,6 +35,8 @@ async fn work_that_borrows_can_be_spawned() {
         log.extend(rows.iter().map(|row| format!("{row}@{}", guard.token())));
         Ok(log.len())
     }
+
+    // Mainly, this must compile: the closures borrow local data inside a spawned task.
     let lock = TestStore::new().lock(&VirtualClock::new());
     let task = tokio::spawn(async move {
         let name = String::from("a");
@@ -47,6 +51,8 @@ async fn work_that_borrows_can_be_spawned() {
         lock.with_timeout(Duration::ZERO, work).await??;
         Ok::<_, Box<dyn Error + Send + Sync>>(log)
     });
+
+    // Each entry is the row and the token of one grant.
     assert_eq!(task.await.unwrap().unwrap(), ["a@1", "a@2", "a@3"]);
 }
 
@@ -58,6 +64,7 @@ async fn a_busy_lock_starts_no_work() {
     let _holder = lock.acquire().await.unwrap();
     let error = lock.try_with(async |_| unreachable!()).await.unwrap_err();
     assert_eq!((error.kind(), clock.elapsed()), (ErrorKind::Busy, Duration::ZERO));
+
     let wait = Duration::from_secs(2);
     let error = lock.with_timeout(wait, async |_| unreachable!()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Busy);

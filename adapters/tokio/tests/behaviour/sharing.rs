@@ -1,4 +1,8 @@
 //! Reader-writer locks, semaphores and multi-locks on the memory store, in virtual time.
+//!
+//! These types use extra locks in the store. For the name `a`, the turnstile is `a~turnstile`, a
+//! semaphore's first slot is `a~slot~0`, and the waiters of a semaphore with two permits queue for
+//! `a~queue~2`.
 
 use std::{future::pending, time::Duration};
 
@@ -20,6 +24,9 @@ use crate::{
 async fn a_writer_waits_only_for_the_readers_before_it() {
     for waiting in ALL {
         let world = World::new(waiting);
+
+        // Ten readers start a second apart. Each holds the lock for 10 s at a time, again and
+        // again.
         let mut readers = JoinSet::new();
         for _ in 0..10 {
             let lock = world.rw_lock();
@@ -31,6 +38,7 @@ async fn a_writer_waits_only_for_the_readers_before_it() {
             sleep(SECOND + MS).await;
         }
 
+        // The writer waits only until the latest of them has finished, plus at most one poll.
         let started = world.clock.elapsed();
         let writer = soon(world.rw_lock().write()).await.unwrap();
         let waited = world.clock.elapsed() - started;
@@ -51,6 +59,8 @@ async fn a_writer_that_need_not_wait_takes_no_turnstile() {
         world.rw_lock().write().await.unwrap().release().await;
         let reader = world.rw_lock().read().await.unwrap();
         assert!(is_busy(world.rw_lock().try_write().await));
+
+        // There were two writers and a reader, and no acquire for a turnstile.
         let acquires = world.store.requests(Kind::Acquire) + world.store.requests(Kind::Enqueue);
         assert_eq!(acquires, 3, "{waiting:?}");
         drop(reader);
@@ -62,10 +72,13 @@ async fn a_taken_turnstile_stops_new_readers_but_no_writer_and_no_renewal() {
     let world = World::new(Waiting::PollAndWatch);
     let reader = world.rw_lock().read().await.unwrap();
     let _turnstile = world.lock("a~turnstile").acquire().await.unwrap();
+
+    // A new reader is kept out for two TTLs, while the existing one keeps renewing.
     assert!(is_busy(world.rw_lock().read_timeout(2 * TTL).await));
     assert!(reader.held().is_some());
     let lock = world.rw_lock();
 
+    // A writer gets the lock although it cannot get the turnstile.
     let (writer, _) = tokio::join!(lock.write_timeout(2 * SECOND), async {
         sleep(SECOND).await;
         reader.release().await
@@ -84,12 +97,16 @@ async fn a_writer_takes_a_lost_turnstile_again_and_frees_it_at_its_timeout() {
         sleep(TTL).await;
         assert!(world.is_held("a~turnstile"));
     });
+
+    // After the writer's timeout, readers get in again.
     assert!(is_busy(writer));
     assert!(lock.try_read().await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_release_of_any_slot_wakes_the_waiter() {
+    // Every store with wake-ups is tested with 3 slots. One is also tested with 9, because a
+    // semaphore with more than 8 slots waits differently.
     for (waiting, limit) in WAKING.map(|waiting| (waiting, 3)).into_iter().chain([(WAKING[0], 9)]) {
         let world = World::new(waiting);
         let mut permits = Vec::new();
@@ -97,7 +114,8 @@ async fn a_release_of_any_slot_wakes_the_waiter() {
             permits.push(world.semaphore(limit).try_acquire().await.unwrap());
         }
 
-        // The shortest of these ends before the waiter has joined the queue.
+        // Free one slot after each of these times. The shortest ends before the waiter has joined
+        // the semaphore's queue.
         for hold in [7 * MS, 2 * SECOND, 3 * SECOND] {
             let freed = permits.remove(0);
             let semaphore = elsewhere(&world, limit);
@@ -125,6 +143,7 @@ async fn a_free_slot_costs_one_request_and_a_short_wait_needs_no_queue() {
     let _second = semaphore.acquire().await.unwrap();
     let waiter = elsewhere(&world, 2);
 
+    // A third caller joins the semaphore's queue only after it has waited for a while.
     let (third, _) = tokio::join!(soon(waiter.acquire()), async {
         sleep(50 * MS).await;
         assert!(!world.is_held("a~queue~2"));
@@ -146,6 +165,7 @@ async fn only_one_waiter_polls_the_slots() {
         permits.push(semaphore.acquire().await.unwrap());
     }
 
+    // Twenty waiters, each in a process of its own, poll once a second.
     for _ in 0..20 {
         let lock = Wrapped::new(&world).builder(&world, "a").poll_pause(SECOND, SECOND);
         let semaphore = Semaphore::from_lock(lock.build().unwrap(), LIMIT).unwrap();
@@ -155,6 +175,8 @@ async fn only_one_waiter_polls_the_slots() {
     sleep(SECOND / 2).await;
     let before = world.store.requests(Kind::Acquire);
     sleep(10 * SECOND).await;
+    // In each of the 10 seconds, the first waiter tries the 16 slots, and the other 19 try the
+    // queue's lock.
     assert_eq!(world.store.requests(Kind::Acquire) - before, 10 * (16 + 19));
     drop(permits);
     soon(waiters.join_all()).await;

@@ -23,6 +23,7 @@ use crate::time::VirtualClock;
 pub(crate) struct TestStore {
     profile: Profile,
     guarantees: Guarantees,
+    /// Wakes the blocking acquires when the lock is released.
     state: Arc<Mutex<State>>,
     freed: Arc<Notify>,
 }
@@ -42,7 +43,7 @@ pub(crate) enum Behaviour {
     Refusing(&'static str),
     /// The request is not sent, and fails with this message.
     Unreachable(&'static str),
-    /// It executes the request, and dates the reply by another clock than the lock's.
+    /// It executes the request, but the reply's timestamp comes from a clock other than the lock's.
     OnAnotherClock,
     /// The request's future panics.
     Panicking,
@@ -80,6 +81,7 @@ impl TestStore {
         Self::with(Waiting::Poll, Tenancy::Term)
     }
 
+    /// Creates a store of the given kind. `Tenancy::Term` means that its leases have a TTL.
     pub(crate) fn with(waiting: Waiting, tenancy: Tenancy) -> Self {
         Self {
             profile: Profile::new(waiting, Duration::from_millis(1)),
@@ -133,6 +135,7 @@ impl TestStore {
         state.last_token = 0;
     }
 
+    /// Frees the lock, and tells the holder that its session is lost.
     pub(crate) fn end_session(&self) {
         let holder = self.state().holder.take().unwrap();
         holder.notices.session_lost(holder.nonce);

@@ -1,4 +1,5 @@
-//! Detaching a lease while requests fail or wait, and using its ticket (S45).
+//! Detaching a lease while requests fail or wait, and using its ticket. Checks that a lease is
+//! transferred only while it is safely held, and that its old holder then leaves it alone (S45).
 
 use std::{pin::pin, time::Duration};
 
@@ -32,6 +33,8 @@ async fn nothing_renews_or_releases_a_detached_lease() {
     let ticket = guard.detach().await.unwrap();
     assert!(!watch.is_held() && stop.is_cancelled() && watch.lost().await.is_none());
     assert_eq!(format!("{ticket:?}"), "Ticket { lock: LockName(\"a\"), token: Token(1), .. }");
+
+    // The lease lasts for its TTL and then expires.
     sleep(TTL - SECOND).await;
     assert!(world.is_held("a"));
     sleep(2 * SECOND).await;
@@ -53,11 +56,14 @@ async fn detach_waits_for_a_renewal_in_flight() {
 #[tokio::test(start_paused = true)]
 async fn a_detach_that_fails_or_is_dropped_releases_the_lease() {
     let world = World::new(Waiting::Poll);
-    let (guard, _closed) = renewing(&world).await;
+
+    // The renewal is never answered, so the detach fails.
+    let (guard, _gate) = renewing(&world).await;
     assert_eq!(soon(guard.detach()).await.unwrap_err().kind(), ErrorKind::Unreachable);
     world.assert_becomes_empty().await;
 
-    let (guard, _closed) = renewing(&world).await;
+    // The detach is polled once and then dropped.
+    let (guard, _gate) = renewing(&world).await;
     assert!(poll_once(guard.detach()).await.is_none());
     world.assert_becomes_empty().await;
 }
@@ -67,9 +73,14 @@ async fn in_the_bindings_a_lease_stays_held_and_a_late_renewal_does_no_harm() {
     let world = World::new(Waiting::Poll);
     let (guard, gate) = renewing(&world).await;
     let guard = MultiGuard::from(guard);
+
+    // `detach_in_place`, which the bindings use, keeps the lease if it fails. It can be tried
+    // again.
     assert_eq!(soon(guard.detach_in_place()).await.unwrap_err().kind(), ErrorKind::Unreachable);
     sleep(2 * TTL).await;
     let ticket = soon(guard.detach_in_place()).await.unwrap();
+
+    // The first renewal arrives only after an extension, and must not shorten the lease.
     ticket::extend(&world.store, &ticket, Some(10 * TTL)).await.unwrap();
     gate.open();
     sleep(5 * TTL).await;
@@ -90,15 +101,21 @@ async fn requests_are_retried_and_a_release_whose_answer_is_lost_still_counts() 
     let world = World::new(Waiting::Poll);
     let ticket = world.lock("a").acquire().await.unwrap().detach().await.unwrap();
     let extend = |ttl| ticket::extend(&world.store, &ticket, Some(ttl));
+
+    // An extension fails if the store is unreachable or the TTL is invalid.
     world.store.fail_all(Some(Fault::NotSent));
     assert_eq!(extend(TTL).await.unwrap_err().kind(), ErrorKind::Unreachable);
     world.store.fail_all(None);
     for ttl in [Duration::ZERO, Duration::MAX] {
         assert_eq!(extend(ttl).await.unwrap_err().kind(), ErrorKind::InvalidArgument);
     }
+
+    // A lost extension is retried.
     world.store.fail_next(Fault::LoseRequest);
-    // The default drift bound takes a thousandth.
+    // The time left is at least a thousandth less than the TTL, because of the default drift bound.
     assert!(extend(1_000 * SECOND).await.unwrap() <= 999 * SECOND);
+
+    // The retry of this release finds the lease gone, which still counts as released.
     world.store.fail_next_of(Kind::Release, Fault::LoseAnswer);
     assert!(ticket::release(&world.store, &ticket).await.unwrap());
 }
@@ -131,6 +148,7 @@ fn a_thread_transfers_a_lease_to_another() {
     let lock = blocking::Lock::builder(store.clone(), "a").ttl(100 * TTL).build().unwrap();
     let text = lock.acquire().unwrap().detach().unwrap().expose().to_owned();
     assert_eq!(lock.try_acquire().unwrap_err().kind(), ErrorKind::Busy);
+
     let other = std::thread::spawn(move || {
         let ticket = Ticket::parse(text).unwrap();
         assert!(blocking::ticket::extend(&store, &ticket, None).unwrap() > 50 * TTL);
@@ -144,10 +162,14 @@ async fn an_extension_has_the_ttl_of_the_lease_by_default_and_never_revives_it()
     let world = World::new(Waiting::Poll);
     let lock = world.builder("a").ttl(7 * TTL).build().unwrap();
     let ticket = lock.acquire().await.unwrap().detach().await.unwrap();
+
+    // An extension without a TTL gives the lease its own TTL again.
     sleep(TTL).await;
     ticket::extend(&world.store, &ticket, None).await.unwrap();
     sleep(7 * TTL - SECOND).await;
     assert!(world.is_held("a"));
+
+    // After the expiry, the ticket neither extends nor releases anything.
     sleep(2 * SECOND).await;
     let ended = ticket::extend(&world.store, &ticket, None).await.unwrap_err();
     assert_eq!((ended.kind(), world.is_held("a")), (ErrorKind::LeaseLost, false));

@@ -14,6 +14,7 @@ use tenure::{Clock, Instant};
 #[derive(Clone)]
 pub(crate) struct VirtualClock {
     origin: tokio::time::Instant,
+    /// The total time spent suspended, in microseconds.
     suspended: Arc<AtomicU64>,
 }
 
@@ -22,6 +23,7 @@ impl VirtualClock {
         Self { origin: tokio::time::Instant::now(), suspended: Arc::default() }
     }
 
+    /// Moves this clock ahead by `span` without firing any timer, as a suspend of the host does.
     pub(crate) fn suspend(&self, span: Duration) {
         self.suspended.fetch_add(micros(span), Ordering::SeqCst);
     }
@@ -41,16 +43,18 @@ impl Clock for VirtualClock {
 /// A clock that injects a fault at one of its readings.
 pub(crate) struct FaultyClock {
     clock: VirtualClock,
+    /// How many more readings succeed before the fault.
     readings_left: AtomicU64,
     fault: fn(&VirtualClock),
 }
 
 impl FaultyClock {
-    /// Creates a clock that jumps ahead by an hour at that reading.
+    /// Creates a clock that jumps ahead by an hour after `reading` normal readings.
     pub(crate) fn suspended_at(reading: u64) -> Self {
         Self::new(reading, |clock| clock.suspend(Duration::from_secs(3_600)))
     }
 
+    /// Creates a clock that panics after `reading` normal readings.
     pub(crate) fn panicking_at(reading: u64) -> Self {
         Self::new(reading, |_| panic!("a bug in the clock"))
     }

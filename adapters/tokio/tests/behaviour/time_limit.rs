@@ -22,12 +22,14 @@ async fn a_hung_holder_is_warned_and_then_released() {
         let guard = store.builder(&clock).at_most(LIMIT).build().unwrap().acquire().await.unwrap();
         let status = guard.status();
 
+        // One grace period before the limit, the holder is warned but still holds the lease.
         soon(guard.cancellation_token().cancelled()).await;
         assert!(on_time(clock.elapsed(), LIMIT - GRACE), "{:?}", clock.elapsed());
         assert!(matches!(status.borrow(), Status::Stopping { .. }));
         assert_eq!(guard.remaining(), Some(LIMIT - clock.elapsed()));
         assert!(guard.held().is_some() && !store.is_free());
 
+        // At the limit, the lease is released although the guard still exists.
         eventually("released", || store.is_free()).await;
         assert!(on_time(clock.elapsed(), LIMIT), "{:?}", clock.elapsed());
         assert_eq!((guard.held(), guard.lost().await), (None, LossReason::TimeLimit));
@@ -41,11 +43,15 @@ async fn the_limit_counts_from_the_grant_and_needs_no_timer() {
     let clock = VirtualClock::new();
     let first = store.lock(&clock).acquire().await.unwrap();
     let lock = store.builder(&clock).at_most(Duration::from_secs(2)).build().unwrap();
+
+    // The wait of 60 s does not count towards the limit of 2 s.
     let (guard, _) = tokio::join!(lock.acquire(), async {
         sleep(Duration::from_secs(60)).await;
         first.release().await
     });
     let guard = guard.unwrap();
+
+    // A suspend fires no timer, and the guard still notices the limit.
     clock.suspend(Duration::from_millis(1_999));
     assert!(guard.check().is_ok());
     clock.suspend(Duration::from_millis(1));
@@ -70,6 +76,8 @@ async fn a_scope_awaits_the_retry_of_a_release_at_the_limit() {
     let store = TestStore::new();
     let clock = VirtualClock::new();
     let lock = store.builder(&clock).at_most(LIMIT).build().unwrap();
+
+    // The store is unreachable from 10 ms before the limit until 10 ms after it.
     let outage = store.clone();
     tokio::spawn(async move {
         sleep(LIMIT - Duration::from_millis(10)).await;
@@ -77,6 +85,7 @@ async fn a_scope_awaits_the_retry_of_a_release_at_the_limit() {
         sleep(Duration::from_millis(20)).await;
         outage.set_behaviour(Behaviour::Healthy);
     });
+
     let result = soon(lock.with(async |_| pending::<()>().await)).await;
     let Err(WithError::Lost { error, .. }) = result else { panic!("{result:?}") };
     assert_eq!(error.reason, LossReason::TimeLimit);
@@ -99,6 +108,8 @@ fn the_limit_must_leave_room_for_the_grace_period() {
     let short = builder(Duration::from_secs(2)).build().unwrap();
     assert_eq!(short.config().grace(), Duration::from_secs(1));
     assert!(builder(Duration::MAX).build().is_ok());
+
+    // A limit that is no longer than the grace period is rejected.
     for refused in [builder(Duration::ZERO), builder(GRACE).grace(GRACE)] {
         let error = refused.build().unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidArgument);

@@ -23,6 +23,7 @@ use crate::{
 /// Builds a lock whose random choices depend only on `seed`, and whose nonces still differ.
 fn seeded(builder: LockBuilder, seed: u32) -> Lock {
     let calls = AtomicU32::new(0);
+    // The entropy has the call's number in its high half, and the seed in its low half.
     let next = move || (u128::from(calls.fetch_add(1, Ordering::SeqCst)) << 64) | u128::from(seed);
     builder.entropy(move || next().to_le_bytes()).build().unwrap()
 }
@@ -44,9 +45,13 @@ async fn a_reader_that_cannot_see_the_turnstile_does_not_pass_it() {
         let world = World::new(Waiting::Poll);
         let store = Wrapped::new(&world);
         let lock = RwLock::from_lock(store.builder(&world, "a").build().unwrap()).unwrap();
+
+        // A reader inspects the turnstile first. While that fails, it must send no acquire.
         store.fail_inspections(Some(failure));
         let result = lock.try_read().await;
         assert!(matches!(result, Err(AcquireError::Failed(_))), "{failure:?}: {result:?}");
+
+        // A waiting reader gets the lock once the inspections succeed again.
         let (reader, ()) = tokio::join!(soon(lock.read()), async {
             sleep(TTL).await;
             let sent = [Kind::Acquire, Kind::Release].map(|kind| world.store.requests(kind));
@@ -64,6 +69,8 @@ async fn a_reader_needs_no_turnstile_whose_name_the_store_refuses() {
     let lock = RwLock::from_lock(store.builder(&world, "a").build().unwrap()).unwrap();
     store.fail_inspections(Some(Failure::Refused { permanent: true, retry_after: None }));
     assert!(lock.try_read().await.unwrap().release().await.confirmed);
+
+    // The reader is still excluded by a writer.
     let _writer = world.lock("a").acquire().await.unwrap();
     assert!(is_busy(lock.try_read().await));
 }
@@ -77,6 +84,7 @@ async fn the_time_limit_does_not_apply_to_the_turnstile() {
     let (writer, ()) = tokio::join!(lock.write_timeout(TTL), async {
         sleep(SECOND).await;
         let first = world.store.holder(&name("a~turnstile")).unwrap();
+        // Long after the limit of 4 s, the writer still has the same grant of the turnstile.
         sleep(TTL / 2).await;
         assert_eq!(world.store.holder(&name("a~turnstile")), Some(first));
     });
@@ -96,10 +104,12 @@ async fn a_semaphore_reports_contention_once_and_only_when_it_is_full() {
             }
             assert_eq!(reports(), 0, "{waiting:?}, {limit}");
 
+            // This process holds every permit, so the waiter waits in the local queue.
             let wait = || semaphore.acquire_timeout(5 * SECOND);
             assert!(is_busy(wait().await));
             assert_eq!(reports(), 1, "behind local holders: {waiting:?}, {limit}");
 
+            // Another process holds every permit, so the store refuses the waiter.
             let other = elsewhere(&world, limit);
             for permit in permits {
                 permit.release().await;
@@ -116,10 +126,13 @@ async fn a_timeout_after_a_taken_slot_means_busy_and_not_a_failure() {
     let world = World::new(Waiting::Poll);
     let semaphore = world.semaphore(2);
     let _permits = (semaphore.acquire().await.unwrap(), semaphore.acquire().await.unwrap());
+
+    // The first slot's refusal arrives after half a second, and the second slot's never does.
     let slow = Gate::new();
     let silent = Gate::new();
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(slow.clone()));
     world.store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(silent));
+
     let waiter = elsewhere(&world, 2);
     let (result, ()) = tokio::join!(waiter.acquire_timeout(SECOND), async {
         sleep(SECOND / 2).await;
@@ -144,11 +157,14 @@ async fn new_clients_do_not_all_ask_for_the_same_slot_first() {
 async fn a_multi_lock_starts_again_after_one_to_ten_shortest_polls() {
     let mut pauses = BTreeSet::new();
     for seed in 0..20 {
-        // The end of a session is noticed at once.
+        // A blocking store has session locks, whose loss is noticed at once.
         let world = World::new(Waiting::Block);
         let _rival = world.lock("b").acquire().await.unwrap();
         let first = seeded(world.builder("a").poll_pause(SECOND / 10, TTL), seed);
         let both = MultiLock::new([first, world.lock("b")]).unwrap();
+
+        // While the multi-lock waits for `b`, it loses `a`. Measure how long it pauses before it
+        // acquires `a` again.
         let pause = async {
             sleep(SECOND).await;
             world.store.end_session(world.store.holder(&name("a")).unwrap().0);

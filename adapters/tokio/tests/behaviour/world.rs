@@ -1,4 +1,5 @@
-//! A memory store in virtual time, for the tests of composed locks.
+//! A memory store in virtual time, with helpers that build locks, reader-writer locks, semaphores
+//! and multi-locks on it.
 
 use std::time::Duration;
 
@@ -14,15 +15,19 @@ pub(crate) const MS: Duration = Duration::from_millis(1);
 
 /// The kinds of store in which a release wakes a waiter.
 pub(crate) const WAKING: [Waiting; 3] = [Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
+/// Every way in which a store can let its clients wait.
 pub(crate) const ALL: [Waiting; 4] =
     [Waiting::Poll, Waiting::PollAndWatch, Waiting::Queue, Waiting::Block];
 
+/// The store and the clock that all locks of one test share.
 pub(crate) struct World {
     pub(crate) store: MemoryStore,
     pub(crate) clock: VirtualClock,
 }
 
 impl World {
+    /// Creates a store that waits as `waiting` says. It has session locks if it blocks, and
+    /// otherwise leases with a TTL.
     pub(crate) fn new(waiting: Waiting) -> Self {
         let clock = VirtualClock::new();
         let assurance =
@@ -39,6 +44,7 @@ impl World {
         self.builder(name).build().unwrap()
     }
 
+    /// Returns the reader-writer lock `a`.
     pub(crate) fn rw_lock(&self) -> RwLock {
         RwLock::from_lock(self.lock("a")).unwrap()
     }
@@ -56,6 +62,7 @@ impl World {
         self.store.holder(&name(lock)).is_some()
     }
 
+    /// Asserts that the store is empty within a second, which is too soon for a lease to expire.
     pub(crate) async fn assert_becomes_empty(&self) {
         let before = self.clock.elapsed();
         eventually("nothing is left in the store", || self.store.is_empty()).await;

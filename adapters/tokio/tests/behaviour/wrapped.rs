@@ -1,4 +1,7 @@
-//! A memory store that behaves like other stores in a few respects.
+//! A wrapper around the memory store that adds latency and failures.
+//!
+//! The library treats each wrapper as a separate store with its own local queues, so tests also use
+//! one to stand for another process.
 
 use std::{
     future::ready,
@@ -17,14 +20,16 @@ use tokio::time::sleep;
 
 use crate::world::{TTL, World};
 
-/// A wrapper whose inspections are counted and can fail. It has no fences for readers, and its
-/// locks have descriptors.
+/// A wrapper whose inspections are counted and can fail. It has no fences for readers, and each of
+/// its locks has a file descriptor.
 #[derive(Clone, Debug)]
 pub(crate) struct Wrapped {
     store: Arc<dyn Store>,
+    /// "exclusive" or "shared", for the text in a lock's descriptor.
     #[cfg_attr(not(unix), expect(dead_code, reason = "only descriptors show it"))]
     mode: &'static str,
     inspections: Arc<AtomicU32>,
+    /// The failure that every inspection returns, if any.
     failure: Arc<Mutex<Option<Failure>>>,
     delay: Duration,
     dead: Arc<AtomicBool>,
@@ -85,7 +90,7 @@ impl Store for Wrapped {
             if self.dead.load(Ordering::SeqCst) {
                 return Err(StoreError::not_sent("the process has died"));
             }
-            // Network stores give up just before the machine does.
+            // Like a network store, time out just before the lease's own timeout for the request.
             if let Some(left) = call.time_left.filter(|left| *left < self.delay) {
                 sleep(left.mul_f32(0.9)).await;
                 return Err(StoreError::unknown("the request timed out"));
