@@ -63,7 +63,8 @@ impl Access {
     }
 }
 
-/// The leases of an [`Access`], in the order in which they are acquired (S38, L10).
+/// The leases of an [`Access`], in the order in which they are acquired. Following the plan keeps a
+/// semaphore within its limit (S38), and keeps readers from starving writers (L10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "defmt", derive(defmt::Format))]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

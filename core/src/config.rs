@@ -19,12 +19,16 @@ use crate::{Drift, Failure, micros::Micros};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "LeaseConfigBuilder", into = "LeaseConfigBuilder"))]
 pub struct LeaseConfig {
+    /// The TTL.
     term: Micros,
     grace: Micros,
+    /// The resolution of the store's clock.
     quantum: Micros,
     margin: Micros,
     attempt_timeout: Micros,
+    /// The shortest pause between two polls.
     poll_floor: Micros,
+    /// The longest pause between two polls.
     poll_ceiling: Micros,
     drift: Drift,
     waiting: Waiting,

@@ -2,8 +2,8 @@ use core::{error, fmt};
 
 use crate::Token;
 
-/// A resource-side check that rejects an older holder's writes once a newer holder is installed
-/// (T2).
+/// A resource-side check that rejects an older holder's writes once a newer holder is installed.
+/// This is the fencing guarantee (T2).
 ///
 /// The guarantee makes no timing assumptions. Store the fence with the data and update both in the
 /// same transaction (S17). A fence that loses its highest token provides no protection.

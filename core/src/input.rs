@@ -12,8 +12,8 @@ pub enum Input {
     /// Starts acquiring the lease. On a closed machine, this starts a new generation. Otherwise the
     /// machine reports `Denied { InUse }` and changes nothing.
     Acquire {
-        /// 128 bits that are unique among all calls on all hosts (T1 assumes this; see S12). The
-        /// generation's nonces and jitter are derived from them.
+        /// 128 bits that are unique among all calls on all hosts. Mutual exclusion depends on that
+        /// (T1, S12). The generation's nonces and jitter are derived from them.
         entropy: [u8; 16],
         /// How long to keep trying while another client holds the lease.
         wait: Wait,

@@ -1,4 +1,5 @@
-//! When a waiter reserves the next grant of a lock whose store has no queue (L20).
+//! Lets a long waiter reserve the next grant of a lock whose store has no queue, so that it does
+//! not starve (L20).
 //!
 //! A release wakes all waiters, and the nearest one would win every time. So each acquire tells the
 //! store how long its caller has waited, and the store applies three rules:
@@ -44,8 +45,8 @@ pub struct Seniority {
 impl Reserver {
     /// Starts the wait of an [`Input::Acquire`](crate::Input::Acquire) for the exclusive `lock`.
     ///
-    /// Returns `None` if the wait ignores reservations: it tries only once, releases do not wake
-    /// it, or `lock` is a turnstile or a semaphore's slot, whose waiters another lock orders.
+    /// Returns `None` if the wait ignores reservations. That is so if it tries only once, or if
+    /// releases do not wake it. It is also so for a turnstile or a semaphore's slot.
     #[must_use]
     pub fn new(
         now: Instant,

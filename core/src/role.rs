@@ -41,6 +41,7 @@ impl Role {
     #[must_use]
     pub fn split(name: &[u8]) -> (&[u8], Self) {
         let plain = |suffix: &str, role| Some((name.strip_suffix(suffix.as_bytes())?, role));
+        // Matches a suffix that is followed by a number, such as `~slot~3`.
         let numbered = |suffix: &str, role: fn(u32) -> Self| {
             let length = name.iter().rposition(|byte| !byte.is_ascii_digit())?.checked_add(1)?;
             let (rest, digits) = name.split_at_checked(length)?;

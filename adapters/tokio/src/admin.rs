@@ -66,6 +66,7 @@ pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, St
     Ok(status)
 }
 
+/// Returns the holders of `name`, without looking at its turnstile.
 async fn holders(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
     match store.admin() {
         Some(admin) => admin.status(name).await,
@@ -93,8 +94,9 @@ pub fn list(store: &dyn Store, prefix: impl AsRef<[u8]>) -> Listing<'_> {
 /// Take the token from [`status`] of the same name. A semaphore's permit is the lock `NAME~slot~K`:
 /// on `NAME` itself, the same number may be the token of another holder.
 ///
-/// **This is an exception to the time guarantee.** The holder relies on its lease until its next
-/// renewal fails, so it can overlap with its successor. Fences still reject its writes.
+/// **This is an exception to the guarantee that leases never overlap.** The holder relies on its
+/// lease until its next renewal fails, so it can overlap with its successor. Fences still reject
+/// its writes.
 ///
 /// # Errors
 ///
@@ -114,8 +116,9 @@ pub async fn break_lock(
 /// `None` if it has no record. A machine with a wrong clock can have recorded any time up to
 /// [`i64::MAX`].
 ///
-/// It asks as a job does, with a write that changes no record, so that no replica can answer. It
-/// therefore needs a job's permissions, and a client from [`tenure::connect`](crate::connect).
+/// It reads the record as a job does, with a write that changes no record, so that a stale replica
+/// cannot answer. It therefore needs a job's permissions, and a client from
+/// [`tenure::connect`](crate::connect).
 ///
 /// # Errors
 ///

@@ -43,9 +43,9 @@ pub(crate) struct LockContext {
     pub(crate) config: LeaseConfig,
     /// Whether the leases are driven on Tenure's thread instead of the caller's runtime.
     pub(crate) background: bool,
-    /// Boxed, because most locks have none and a process may have a million locks.
+    /// Boxed, because most locks have no options, and a process may have a million locks.
     options: Option<Box<Options>>,
-    /// Zero until a token has been seen.
+    /// The highest token seen for this lock, or zero if there is none yet.
     highest_token: AtomicU64,
 }
 
@@ -63,7 +63,8 @@ pub(crate) struct Options {
     pub(crate) on_failure: Option<Arc<OnFailure>>,
     pub(crate) on_release_failure: Option<Arc<OnFailure>>,
     pub(crate) identity: Option<Identity>,
-    /// The name and token of the slot, once a permit that is one lease has been granted.
+    /// The name and token of the granted slot, if this is a permit whose slot and shared hold are
+    /// one lease.
     pub(crate) slot: OnceLock<(LockName, Token)>,
 }
 
@@ -109,7 +110,7 @@ impl LockContext {
             && self.clock_id() == other.clock_id()
     }
 
-    /// Identifies the clock by its type, or else by its address.
+    /// Identifies the clock: `Ok` with its type if it has no state, or else `Err` with its address.
     fn clock_id(&self) -> Result<TypeId, *const ()> {
         match self.options.as_deref() {
             Some(Options { clock: Some(clock), stateless_clock, .. }) => {

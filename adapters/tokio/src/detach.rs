@@ -62,8 +62,8 @@ impl MultiGuard {
     }
 
     /// Like [`detach_in_place`](Self::detach_in_place), for a caller that may be cancelled before
-    /// it has the result. That is a function that returns the ticket. Dropping it releases the
-    /// lease.
+    /// it has the result. The result is a function that returns the ticket. If that function is
+    /// dropped without being called, the lease is released.
     #[doc(hidden)]
     pub fn detach_provisionally(
         &self,
@@ -78,7 +78,8 @@ impl MultiGuard {
     }
 }
 
-/// A ticket that the application has not received.
+/// A ticket that the application has not received yet. Dropping it releases the lease, unless
+/// [`claim`](Self::claim) was called.
 struct Unclaimed {
     ticket: Ticket,
     store: Option<Arc<dyn Store>>,

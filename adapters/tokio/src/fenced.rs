@@ -51,7 +51,7 @@ impl Guard {
 }
 
 impl MultiGuard {
-    /// Like [`Guard::fenced`], with the fence of every member. That of a permit is its slot's.
+    /// Like [`Guard::fenced`], with the fence of every member. A permit uses the fence of its slot.
     ///
     /// # Errors
     ///

@@ -12,8 +12,9 @@ use crate::{
     sharing::{Member, MultiGuard, MultiLock},
 };
 
-/// Locks, each in its mode, and optionally a period: for callers that learn these at run time. The
-/// command, the Python package and the C client acquire through it. It is cheap to clone.
+/// A request for locks, each in its own mode, and optionally with a period. It is for callers that
+/// learn these only at run time, such as the `tenure` command, the Python package and the C client.
+/// It is cheap to clone.
 ///
 /// It acquires all locks or none, like a [`MultiLock`].
 ///

@@ -51,7 +51,8 @@ pub struct Observer {
     value: Vec<u8>,
 }
 
-/// What an observer waits for. A forked child forgets its parent's.
+/// The read and the timer that an observer is waiting for. A forked child replaces those of its
+/// parent.
 struct Waits {
     read: Option<(OpId, Read)>,
     sleep: Option<Pin<Box<Sleep>>>,

@@ -12,7 +12,8 @@ use tokio::{
 
 use crate::store_call;
 
-/// How a ticket's requests are retried. The default is that of the libraries.
+/// How a ticket's requests are retried. The libraries use the default, and only the `tenure`
+/// command changes it.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::exhaustive_structs, reason = "only the command builds it")]
 pub struct Retries {
@@ -25,7 +26,8 @@ pub struct Retries {
 }
 
 impl Retries {
-    /// Calls `attempt`, which needs its own timeout, again while its error `is_temporary`.
+    /// Calls `attempt` again and again while `is_temporary` accepts its error. `attempt` must apply
+    /// its own timeout.
     ///
     /// # Errors
     ///

@@ -10,8 +10,8 @@ use tenure_core::Instant;
 /// spans a suspend therefore ends late, by at most its own length.
 pub(crate) const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// Returns the longest sleep for a lease with `remaining` time left, if that is under
-/// [`MAX_SLEEP`]. Half of the remaining time still reaches to the next renewal.
+/// Returns half of a lease's `remaining` time, if that is under [`MAX_SLEEP`]. Sleeps are capped at
+/// this near the deadline, which does not cut short a sleep until the next renewal.
 pub(crate) fn near_deadline(remaining: Option<Duration>) -> Option<Duration> {
     const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
     let half = (remaining? / 2).max(TIMER_RESOLUTION);

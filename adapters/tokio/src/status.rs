@@ -65,6 +65,7 @@ impl Status {
 
 /// Returns the earlier deadline, or of two sessions the one that was last confirmed earlier.
 pub(crate) fn earlier(one: Basis, other: Basis) -> Basis {
+    // Any deadline sorts before any session. Within each kind, the earlier time comes first.
     let order = |basis| match basis {
         Basis::Term { until } => (0, until),
         Basis::Session { last_ok } => (1, last_ok),
@@ -77,7 +78,7 @@ pub(crate) fn earlier(one: Basis, other: Basis) -> Basis {
 ///
 /// The receiver of a [`MultiGuard`](crate::MultiGuard) reports the worst status of its leases, with
 /// the earliest deadline, and reports it again whenever one of them changes.
-// Not tokio's own receiver, because a caller who kept its borrow would block renewals.
+// This wraps tokio's receiver, because a caller who kept a borrow of that would block renewals.
 #[derive(Clone, Debug)]
 pub struct StatusReceiver(pub(crate) Vec<watch::Receiver<Status>>);
 

@@ -7,9 +7,13 @@ use tenure_store::{Answer, Call, ErrorKind, NodeCall, Notices, StoreError};
 
 use crate::context::{Contended, LockContext};
 
+/// A request of any of the core's machines.
 pub(crate) enum Request {
+    /// A request to a single server.
     Store(RequestKind),
+    /// A request to one node of a quorum.
     Node { node: u8, kind: NodeRequest },
+    /// A request to publish a leader's value.
     Proclaim { leader: Leader, value: Arc<[u8]> },
 }
 
@@ -58,7 +62,8 @@ impl Request {
         }
     }
 
-    /// Returns whether its response, however late, cannot grant anything that must be released.
+    /// Returns whether this request can never leave a grant that must be released, however late it
+    /// is answered.
     pub(crate) const fn grants_nothing(&self) -> bool {
         match self {
             Self::Store(kind) => {
@@ -71,7 +76,8 @@ impl Request {
         }
     }
 
-    /// Returns whether a store's admission control may hold it back in favour of renewals.
+    /// Returns whether the store's client may hold this request back under load, in favour of
+    /// renewals.
     pub(crate) const fn needs_admission(&self) -> bool {
         matches!(self, Self::Store(RequestKind::Acquire { .. }))
     }

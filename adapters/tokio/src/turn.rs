@@ -10,7 +10,7 @@ use crate::{
     status::Released,
 };
 
-/// The lock, and the duty to run the job in the current period. It dereferences to the [`Guard`].
+/// A held lock whose job is due in the current period. It dereferences to the [`Guard`].
 ///
 /// Call [`done`](Self::done) when the job has succeeded. Otherwise the next caller runs it again.
 #[derive(Debug)]

@@ -48,6 +48,7 @@ mod tests {
     /// The scope of each event with that warning.
     static SCOPES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
+    /// A store whose self-check has one warning.
     #[derive(Debug)]
     struct Evicting {
         store: MemoryStore,
@@ -95,6 +96,7 @@ mod tests {
     #[tokio::test]
     async fn a_subscriber_gets_each_stores_warning_once() {
         let connect = |scope| connect_with(move || async move { Ok(Evicting::new(scope)) });
+        // This warning is logged before there is a subscriber, so it must be repeated later.
         connect("first").await.unwrap();
         events::forward(|level| level == Level::WARN, keep);
 

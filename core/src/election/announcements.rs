@@ -1,4 +1,7 @@
 //! Publishing and observing the leader's value: what an election adds to a lock.
+//!
+//! A leader publishes its value with a *proclaim* request, and each new value has a higher
+//! *edition*. An observer reads the current leader with a *look* request.
 
 use core::time::Duration;
 

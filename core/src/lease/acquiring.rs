@@ -80,8 +80,8 @@ impl Acquiring {
         self.nonce == nonce && self.first_sent.is_some()
     }
 
-    /// Returns whether the nonce is still worth retrying at `retry`. A grant counts from its first
-    /// send (D2), so that ends after half of the usable TTL.
+    /// Returns whether the nonce is still worth retrying at the time `retry`. A grant's deadline
+    /// counts from the nonce's first send (D2), so retries end after half of the usable TTL.
     pub(super) fn is_fresh(&self, retry: Instant, config: &LeaseConfig) -> bool {
         let half = config.usable_micros(config.timing().ttl).divided_by(2);
         self.first_sent.is_some_and(|sent| retry.since(sent) < half)
@@ -92,6 +92,7 @@ impl Acquiring {
         self.until.min(self.entry.map_or(Instant::NEVER, |entry| entry.end(config)))
     }
 
+    /// Applies `shift` to every time in this state, for [`Lease::canonical`].
     pub(super) fn shift(&mut self, shift: impl Fn(Instant) -> Instant) {
         self.until = shift(self.until);
         self.first_sent = self.first_sent.map(&shift);

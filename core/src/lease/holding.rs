@@ -102,6 +102,7 @@ impl Holding {
         !self.is_session() || self.failures > 0
     }
 
+    /// Applies `shift` to every time in this state, for [`Lease::canonical`].
     pub(super) fn shift(&mut self, shift: impl Fn(Instant) -> Instant) {
         if let Validity::Session { last_ok } = &mut self.validity {
             *last_ok = shift(*last_ok);

@@ -105,8 +105,8 @@ impl Lease {
         acquiring.lost_entry = true;
     }
 
-    /// Handles the reply to a claim. A TTL counts from the entry's last renewal, or from `sent` if
-    /// that is earlier.
+    /// Handles the reply to a claim. The grant's TTL counts from the entry's last renewal, or from
+    /// `sent` if that is earlier. `Promise::Place` means that the grant lasts as long as the entry.
     pub(super) fn claim_answered(&mut self, reply: Reply, sent: Instant) {
         let Phase::Acquiring(acquiring) = self.phase else { return };
         let Some(entry) = acquiring.entry else { return };
@@ -147,7 +147,8 @@ impl Lease {
         let retry = self.next_retry(Failure::Unknown);
         let Phase::Acquiring(acquiring) = &mut self.phase else { return };
 
-        // One short grant after a wait is a routine hand-off, so a timeout in it is still `Busy`.
+        // A single short grant after a wait is a normal hand-off, so a wait that times out during
+        // it is still `Busy`.
         let was_busy = matches!(acquiring.deny_reason, DenyReason::Busy);
         if was_busy && acquiring.failures == 1 {
             self.claim = RequestState::Due;

@@ -1,6 +1,6 @@
 use crate::Event;
 
-/// Decides whether a job was told to stop (S42).
+/// Decides whether a job was told to stop, in which case its run must not be recorded (S42).
 ///
 /// A job that obeys a stop signal often returns as if it had succeeded. Call
 /// [`PeriodCheck::succeeded`](crate::PeriodCheck::succeeded) only if the job succeeded and ended

@@ -71,6 +71,7 @@ impl Schedule {
     pub(super) fn select(self, unix_now: Duration) -> Result<SelectedPeriod, ScheduleError> {
         let mut time = self.due.unwrap_or(unix_now);
         let mut rule = if self.no_retry { Rule::OneAttempt } else { Rule::UntilSuccess };
+        // `horizon` is how far ahead of the clock a valid record can be: normally two periods.
         let (start, end, horizon) = match self.kind {
             Kind::Every(length) if length.is_zero() || length.subsec_nanos() != 0 => {
                 return Err(ScheduleError::InvalidDuration(length));
@@ -129,6 +130,8 @@ pub(super) enum Rule {
 
 /// Returns the start and the end of the period that contains `time`.
 fn bounds(time: u64, length: u64, offset: u64) -> (u64, u64) {
+    // `phase` is the position within a period without an offset. `elapsed` is the time since the
+    // last boundary.
     let phase = |seconds: u64| seconds.checked_rem(length).unwrap_or(0);
     let elapsed = match phase(time).checked_sub(phase(offset)) {
         Some(elapsed) => elapsed,

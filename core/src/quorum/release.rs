@@ -9,6 +9,7 @@ use crate::{
 /// The inner lease's release, and the nodes that have acknowledged it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Releasing<const N: usize> {
+    /// The ID of the inner lease's request, which is answered once a majority has acknowledged.
     pub(super) parent: OpId,
     pub(super) nonce: Nonce,
     acknowledged: [bool; N],
@@ -111,8 +112,9 @@ impl<const N: usize> Quorum<N> {
         self.lease.release_confirmed(nonce);
     }
 
-    /// Returns the generation that is closing, once a majority is clean and every release that
-    /// remains has been tried (L18).
+    /// Returns the generation that is closing, once a majority has nothing left to release and
+    /// every remaining release has been tried. A node that is down thus cannot block the next
+    /// acquire (L18).
     pub(super) fn try_to_close(&mut self) -> Option<u32> {
         let generation = self.closing?;
         if self.nodes.iter().filter(|node| node.is_clean()).count() < Self::MAJORITY {

@@ -1,4 +1,7 @@
 //! Counts the votes of a round, and decides its outcome.
+//!
+//! A *round* sends one request to each node: to lock it, to raise its token counter, or to renew. A
+//! *probing* round asks one node first, and the others only if that node is not busy.
 
 use core::time::Duration;
 

@@ -39,8 +39,8 @@ pub fn list(
     })
 }
 
-/// Frees the grant of the lock `name` that has this token. This is an exception to the time
-/// guarantee; see [`tenure::admin::break_lock`](admin::break_lock).
+/// Frees the grant of the lock `name` that has this token. Its holder can then overlap with the
+/// next one; see [`tenure::admin::break_lock`](admin::break_lock).
 ///
 /// # Errors
 ///

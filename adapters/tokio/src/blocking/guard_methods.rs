@@ -66,7 +66,8 @@ macro_rules! guard_methods {
                 or_panic(pending::wait(self.as_async().stopping()))
             }
 
-            /// Waits at most `timeout` for the work to have to stop. Use it as the sleep of a loop.
+            /// Like [`wait_stopping`](Self::wait_stopping), but returns `None` after `timeout`. Use
+            /// it as the sleep of a loop.
             pub fn wait_stopping_timeout(&self, timeout: Duration) -> Option<Stopping> {
                 or_panic(pending::wait_timeout(pin!(self.as_async().stopping()), timeout))
             }
@@ -132,8 +133,8 @@ pub(super) fn call_after<T: Send + 'static>(
                 spawn_blocking(move || event.map(callback));
             });
         }
-        // Tenure's thread runs wherever a guard was acquired, so this is a forked child. The lease
-        // is already lost there, and the wait ends at once.
+        // A process that acquired a guard has Tenure's thread, so this must be a forked child. The
+        // lease is already lost there, and the wait ends at once.
         Err(_) => {
             if let Ok(Some(event)) = pending::wait(event) {
                 callback(event);

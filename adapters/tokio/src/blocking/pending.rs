@@ -119,11 +119,13 @@ mod tests {
 
     use super::*;
 
-    /// Using the parker in a forked child on macOS aborts the process.
+    /// A wait must not use the thread's parker, because in a forked child on macOS that aborts the
+    /// process.
     #[test]
     fn a_wait_leaves_the_threads_parker_alone() {
         let (sender, receiver) = mpsc::channel();
         thread::spawn(move || {
+            // If the wait consumed this token, `park` would block forever.
             thread::current().unpark();
             let waited = wait_timeout(pin!(pending::<()>()), Duration::from_millis(20));
             thread::park();

@@ -6,7 +6,7 @@ use crate::{
     status::Released,
 };
 
-/// The lock, and the duty to run the job in the current period: the blocking form of
+/// A held lock whose job is due in the current period: the blocking form of
 /// [`tenure::Turn`](crate::Turn). It dereferences to the [`Guard`].
 #[derive(Debug)]
 #[must_use = "without `done`, the next caller runs the job again"]

@@ -10,8 +10,8 @@ use tenure_store::{AtAfterSlash, StoreAddress, StoreUrl, UrlError};
 
 use super::Client;
 
-/// The options of a clean address that name a certificate, a key or a configuration file, in lower
-/// case and without separators.
+/// The options of a parsed address that name a certificate, a key or a configuration file. They are
+/// written in lower case and without separators.
 const FILE_OPTIONS: &str = "ca cacert cafile sslca sslcacerts sslcafile sslrootcert tlscacertfile \
                      cert certfile sslcert sslcertfile tlscertfile servercertificate \
                      key keyfile sslkey sslkeyfile tlskeyfile kubeconfig passfile";
@@ -20,8 +20,8 @@ const FILE_OPTIONS: &str = "ca cacert cafile sslca sslcacerts sslcafile sslrootc
 const MAX_SOCKET_PATH: usize = 103;
 
 impl Client {
-    /// Returns `address` with absolute paths. An invalid one is unchanged, for `connect` to refuse.
-    /// This is for Tenure's bindings, and is not a stable API.
+    /// Returns `address` with absolute paths. An invalid address is returned unchanged, so that
+    /// `connect` reports the error. This is for Tenure's bindings, and is not a stable API.
     #[doc(hidden)]
     #[must_use]
     pub fn absolute_address(address: &str) -> String {
@@ -71,7 +71,8 @@ fn is_relative_file(directory: &Path, option: &str, value: &str) -> bool {
 
     let normalized = option.replace(['_', '-', '.'], "").to_ascii_lowercase();
     match normalized.as_str() {
-        // A value that leads nowhere may be the password itself, and errors show an absolute path.
+        // If no such file exists, the value may be the password itself. It must not become an
+        // absolute path, because errors show those.
         "passwordfile" | "sentinelpasswordfile" => directory.join(first).exists(),
         "sslrootcert" if value == "system" => false,
         // Windows has named pipes, and a leading NUL marks an abstract socket.

@@ -10,7 +10,8 @@ use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError, TicketS
 use super::link::{Link, Opener, View};
 use crate::{process::thread, store_call};
 
-/// The store behind a client, or its shared view.
+/// A handle to the store behind a client, or to that store's interface for readers (its *shared
+/// view*).
 pub(super) struct Connection {
     pub(super) description: Description,
     pub(super) link: Arc<Link>,
@@ -65,7 +66,7 @@ impl Connection {
         self.link.store(self.view)
     }
 
-    /// Returns the store, if the caller can use it directly.
+    /// Returns the store if the caller is already on Tenure's thread, and so can use it directly.
     pub(super) fn local_store(&self) -> Option<Arc<dyn Store>> {
         if thread::is_current() { self.store() } else { None }
     }

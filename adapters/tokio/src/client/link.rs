@@ -1,4 +1,5 @@
-//! The store behind a client: each process opens its own, and closing drops it.
+//! Owns the store behind a `Client`. Each process opens its own store, also after a fork, and
+//! closing the client drops it.
 
 use std::{
     pin::Pin,
@@ -26,13 +27,15 @@ pub(crate) type Opener = Box<dyn Fn() -> Opening + Send + Sync>;
 
 type Opening = Pin<Box<dyn Future<Output = Result<Arc<dyn Store>, ConnectError>> + Send>>;
 
+/// Which interface of the store a request uses: the one for exclusive locks, or for readers.
 #[derive(Clone, Copy)]
 pub(super) enum View {
     Exclusive,
     Shared,
 }
 
-/// The only lasting owner of the store, whatever locks and guards the application keeps.
+/// The store's only long-lived owner. Closing can therefore drop the store, even if the application
+/// still has locks and guards.
 pub(super) struct Link {
     opener: Opener,
     scope: Option<String>,
@@ -41,13 +44,16 @@ pub(super) struct Link {
     slot: PerProcess<Slot>,
 }
 
+/// The state of a [`Link`] in one process.
 #[derive(Default)]
 struct Slot {
     views: Mutex<Option<Views>>,
     gate: ConnectGate,
-    /// Ends the batches of renewals, which no lease can take back.
+    /// Cancelled when closing begins. This ends the batches of renewals, which no single lease can
+    /// cancel.
     closing: CancellationToken,
-    /// Ends the requests in flight, each of which keeps the store alive.
+    /// Cancelled when closing ends. This ends the requests in flight, each of which keeps the store
+    /// alive.
     disconnected: CancellationToken,
 }
 

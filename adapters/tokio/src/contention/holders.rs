@@ -1,4 +1,5 @@
-//! The exclusive locks that this process holds.
+//! Tracks the exclusive locks that this process holds, and tells their local queues of releases. A
+//! local queue then need not poll the store while the holder is in the same process.
 //!
 //! A process may hold a million, so each is known only by a hash. A collision would delay a waiter
 //! by one poll pause.
@@ -25,6 +26,7 @@ type Holders = HashMap<u64, Token, foldhash::quality::RandomState>;
 static HOLDERS: PerProcess<Mutex<Holders>> = PerProcess::new();
 static LISTENERS: Registry<Mutex<Listener>> = Registry::new();
 
+/// The releases that a local queue has not read yet, and that queue's waker.
 #[derive(Default)]
 struct Listener {
     releases: Vec<Release>,
@@ -34,7 +36,9 @@ struct Listener {
 /// A stage of a local holder's release. A loss or a detach passes through both at once.
 #[derive(Clone, Copy)]
 pub(crate) enum Release {
+    /// The holder has given up the lease. `was_used` is false if its acquire had not yet returned.
     Begun { was_used: bool },
+    /// The release is complete, or the lease is lost.
     Ended,
 }
 

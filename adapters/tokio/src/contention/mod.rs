@@ -1,7 +1,8 @@
 //! The state that the waiters of one process share in any queue: the outcomes of their requests,
 //! and the local holders.
 //!
-//! It decides only who asks, so a mistake here can cost time, but never exclusion.
+//! This state decides only which waiters send requests. A mistake here can delay a waiter, but can
+//! never give a lock two holders.
 
 mod demand;
 pub(crate) mod holders;

@@ -7,7 +7,9 @@ use crate::context::LockContext;
 /// What a waiter asks for. Readers have a queue of their own.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
+    /// An exclusive lock that takes no turnstile.
     Plain,
+    /// An exclusive lock that takes the turnstile at the given point in its wait.
     Writer(Turnstile),
     Reader,
 }
@@ -21,7 +23,8 @@ impl Mode {
             && lock.store.uses_background_thread()
     }
 
-    /// Returns whether it holds off readers as soon as it has to wait (L10).
+    /// Returns whether this is a writer that keeps out new readers as soon as it has to wait, so
+    /// that they cannot starve it (L10).
     pub(crate) fn is_eager_writer(self) -> bool {
         matches!(self, Self::Writer(when) if when != Turnstile::WhenReadersHold)
     }

@@ -1,4 +1,8 @@
-//! Decides whether a wait that got no grant has met another holder, or a failing store (L16).
+//! Decides whether a wait that got no grant has met another holder, or a failing store.
+//!
+//! A waiter in a local queue may never send a request itself. So the outcomes of all requests of
+//! this process for one name are recorded together, and each waiter takes its error from them. A
+//! wait must end as `Busy` only if the lock really was taken during it (L16).
 
 use std::sync::{
     Arc, Mutex,
@@ -19,11 +23,11 @@ use crate::{
 static OUTCOMES: Registry<Mutex<State>> = Registry::new();
 static CALLS: AtomicU64 = AtomicU64::new(0);
 
-/// Another holder, or a failure.
+/// What keeps a waiter from the lock: `Ok` for another holder, or `Err` for a failure of the store.
 pub(crate) type Obstacle = Result<Contended, StoreError>;
 
-/// Orders events relative to the start of calls. A time could not, because locks have their own
-/// clocks.
+/// A logical time that advances whenever an acquire call begins. A real time would not do, because
+/// each lock may have its own clock.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Epoch(u64);
 
@@ -59,8 +63,8 @@ struct State {
     failures: u64,
     /// When the latest acquire was passed to the store.
     asked_at: Epoch,
-    /// Whether the store has held that request back. Admission is FIFO, so it stands for the
-    /// earlier ones.
+    /// Whether the store's client is still holding that request back to limit its load. It sends
+    /// requests in FIFO order, so only the latest one is tracked.
     admission: Admission,
 }
 
@@ -92,7 +96,8 @@ impl Outcomes {
             state.holder = refusal;
             state.held_at = state.held_at.max(sent);
 
-            // A quorum asks no further server after a refusal, so this recovery stands for all.
+            // A quorum asks no further server after a refusal, so one server's recovery counts for
+            // all of them.
             let has_recovered = state.failing_nodes & node_bit(request) != 0;
             if has_recovered {
                 state.failing_nodes = 0;

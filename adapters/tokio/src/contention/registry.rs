@@ -20,6 +20,7 @@ pub(crate) struct Registry<Q: 'static>(PerProcess<Queues<Q>>);
 
 type Queues<Q> = Mutex<HashMap<Key, Weak<Registered<Q>>>>;
 
+/// Identifies a queue by the store's instance, the lock's name and the mode.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Key {
     store: usize,
@@ -31,6 +32,7 @@ pub(crate) struct Key {
 pub(crate) struct Registered<Q: 'static> {
     queues: &'static Queues<Q>,
     key: Key,
+    /// The process that created the queue. A forked child must not touch its parent's registry.
     pub(crate) generation: Generation,
     queue: Q,
 }

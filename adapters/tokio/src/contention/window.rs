@@ -5,11 +5,12 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-/// The callers that want a slot, in the order of their admission. The first few may ask for one.
+/// The callers that want one of a semaphore's slots, in order of arrival. Only the first few, the
+/// *window*, may send requests. A store's queue uses it in the same way to limit enqueues.
 ///
-/// After a refusal that is one caller for each slot that the process has freed since, and at least
-/// the first. Each further slot that is found without a wait lets one more ask, so their number
-/// doubles with each round trip while other slots are free.
+/// After a refusal, the window has one caller for each slot that this process has freed since, and
+/// at least `min_size`. Each further slot that is granted without a wait adds one more. So the
+/// window doubles with each round trip for as long as slots are free.
 pub(crate) struct Window {
     callers: VecDeque<Caller>,
     next_id: u64,

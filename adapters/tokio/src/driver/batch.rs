@@ -19,7 +19,8 @@ pub(super) trait Renewable: Send + Sync + 'static {
 /// The renewals that fell due in one pass of the scheduler, which bounds their number.
 pub(super) struct Batches<L>(Vec<Batch<L>>);
 
-/// Renewals for one store with one timeout. A longer timeout would delay the retries of the others.
+/// Renewals for one store that all have the same timeout. If timeouts were mixed, the longest would
+/// delay the retries of the other leases.
 pub(super) struct Batch<L> {
     renewals: Arc<dyn Renewals>,
     time_left: Duration,

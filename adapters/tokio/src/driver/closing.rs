@@ -17,8 +17,10 @@ type Delay = Weak<Arc<dyn Store>>;
 
 static DELAYS: PerProcess<Mutex<Vec<Delay>>> = PerProcess::new();
 
-/// Makes the closing of a store wait for as long as it exists, within the same bound as a release.
+/// A guard that makes the closing of a store wait until the guard is dropped. Closing waits no
+/// longer for it than for a release.
 pub(crate) struct DelayClose {
+    /// The outer `Arc` exists only so that [`DELAYS`] can tell when this guard is dropped.
     _store: Arc<Arc<dyn Store>>,
 }
 
@@ -32,8 +34,9 @@ impl DelayClose {
     }
 }
 
-/// Ends every lease and wait on Tenure's thread whose store is closed. It waits, for a bounded
-/// time, until the waits have been undone and the releases and records that had begun are complete.
+/// Ends every lease and wait on Tenure's thread whose store is closed. It then waits, for a bounded
+/// time, until the waiters have left the store, and until releases and the recording of finished
+/// jobs are complete.
 ///
 /// It must run on that thread, so that no step is in progress.
 pub(crate) async fn end_leases_of_closed_stores() {

@@ -10,7 +10,7 @@ use crate::{
     status::{Status, Stopping, earlier},
 };
 
-/// Read access to leases that are valid only together (S39).
+/// Read access to the leases of a multi-lock, which is valid only while all of them are (S39).
 ///
 /// It reads them one after the other. A lease is never held again after a loss, so if all are found
 /// held, all were held at the first reading.

@@ -21,9 +21,11 @@ use crate::{
 
 /// The owner of one lease. Dropping it at any time releases whatever it has, in the background.
 ///
-/// A lease on Tenure's thread is always stepped there, so no request depends on its caller being
-/// polled. Any other lease is stepped in the caller's task while the caller waits for it, which
-/// puts no task between the caller and the socket, and by the scheduler of its runtime in between.
+/// A *step* lets the lease's engine handle replies and send requests. A lease on Tenure's thread is
+/// always stepped there, so no request depends on its caller being polled.
+///
+/// Any other lease is stepped in the caller's task while the caller awaits it, which saves a task
+/// switch for each reply. At all other times, its runtime's scheduler steps it.
 pub(crate) struct Driver {
     view: LeaseView,
 }

@@ -1,4 +1,5 @@
-//! Decides where and when each engine is stepped.
+//! Decides where and when each engine is stepped. An engine runs one acquire, and a *step* lets it
+//! handle replies and send requests.
 //!
 //! A [`Driver`] owns one lease, a [`LeaseView`] reads it, a [`GroupView`] reads several as one,
 //! and a scheduler steps all the leases of one runtime.

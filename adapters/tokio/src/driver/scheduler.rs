@@ -40,8 +40,8 @@ pub(super) trait Job: Renewable + Sized {
 pub(super) struct Scheduler<J> {
     runtime: Handle,
     queue: Mutex<Queue<J>>,
-    /// Starts the task for the first timer. It has its own mutex because it can fire when it is
-    /// set.
+    /// A tokio timer that starts the task when the first job is due. It has its own mutex, because
+    /// it can fire, and then lock `queue`, while it is being set.
     alarm: Mutex<Option<Pin<Box<Sleep>>>>,
 }
 
@@ -61,6 +61,7 @@ enum TaskState {
 
 impl<J: Job> Scheduler<J> {
     pub(super) fn new(runtime: Handle) -> Arc<Self> {
+        // The timers must read the time of this runtime, which a test may have paused.
         let timers = {
             let _time_of = runtime.enter();
             Timers::new()
@@ -105,8 +106,8 @@ impl<J: Job> Scheduler<J> {
         let mut queue = locked(&self.queue);
         let new = delay.map(|delay| queue.timers.after(delay));
 
-        // An earlier timer stays. It costs one needless run, and most leases are released before
-        // it.
+        // An existing timer that fires earlier is kept. At worst it causes one needless run, and
+        // most leases are released before it fires.
         if matches!((*timer, new), (Some(old), Some(new)) if old <= new) {
             return;
         }

@@ -1,4 +1,7 @@
 //! A lease's cancellation tokens, and whether its job was told to stop.
+//!
+//! A scheduled job is not recorded as done if it was told to stop before it ended. So the guards
+//! report to each lease when its job starts, continues and ends.
 
 use std::{mem, slice};
 
@@ -18,7 +21,7 @@ impl LeaseView {
         })
     }
 
-    /// Has `token` cancelled together with this lease's own cancellation token.
+    /// Arranges for `token` to be cancelled together with this lease's own cancellation token.
     pub(crate) fn also_cancel(&self, token: &CancellationToken) {
         self.prepare_cancellation();
         self.with_engine(|engine| engine.publisher().also_cancel(token));
@@ -98,7 +101,8 @@ impl Drop for JobPart<'_> {
     }
 }
 
-/// Returns whether a warning or a loss is due. If not, the caller is taken to continue its job.
+/// Returns whether a warning or a loss is due. If not, it records that the job continues, because
+/// the caller will act on that answer.
 fn should_stop(leases: &[LeaseView]) -> bool {
     let is_due = leases.iter().any(|lease| lease.stopping().is_some());
     if !is_due {

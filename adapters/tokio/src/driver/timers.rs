@@ -8,7 +8,8 @@ use tokio::time::Instant;
 /// When a timer fires, in microseconds of its [`Timers`]' time.
 pub(super) type Tick = NonZeroU64;
 
-/// The timers of all jobs of one scheduler. They cost far less memory than one of tokio's each.
+/// The timers of all jobs of one scheduler. They need far less memory than a tokio timer for each
+/// job would.
 ///
 /// Their time is tokio's, which tests can pause, plus the time that the machine was suspended.
 pub(super) struct Timers<J> {
@@ -91,11 +92,12 @@ impl<J> Timers<J> {
     }
 }
 
-/// The clock that counts a suspend, between two readings of the one that tokio's timers use.
+/// A reading of the system clock, which counts a suspend. It is taken between two readings of the
+/// standard monotonic clock, which tokio's timers use and which does not count one.
 ///
-/// Those two ignore a pause of tokio's time, and they enclose any delay between the readings. A
-/// thread that only waits for the processor therefore never looks suspended, and a simulation
-/// repeats.
+/// `before` and `after` keep running when a test pauses tokio's time, and they enclose any delay
+/// between the readings. So a thread that merely waits for the processor never looks suspended, and
+/// simulations stay repeatable.
 struct ClockReadings {
     before: std::time::Instant,
     system: tenure_core::Instant,

@@ -60,8 +60,8 @@ impl LeaseView {
         self.with_engine(|engine| engine.token_went_back())?
     }
 
-    /// Returns the grant's nonce and token, and the `now` of the first call, if the holder
-    /// identifies itself.
+    /// Returns the grant's nonce, token and start time, if the holder records its identity. The
+    /// first call sets the start time to `now`.
     pub(crate) fn grant(&self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
         self.with_engine(|engine| engine.grant(now))?
     }
@@ -121,7 +121,8 @@ impl LeaseView {
         self.wait_for(Self::stopping, self.context().config.grace()).await
     }
 
-    /// Waits until `check` finds something, which it does `lead` before the deadline at the latest.
+    /// Waits until `check` returns `Some`, or the lease ends. `check` must return `Some` at the
+    /// latest `lead` before the deadline.
     async fn wait_for<T>(&self, check: fn(&Self) -> Option<T>, lead: Duration) -> Option<T> {
         let Some(changed) = self.with_engine(|engine| engine.publisher().changed()) else {
             return check(self);
@@ -141,8 +142,9 @@ impl LeaseView {
         }
     }
 
-    /// Sleeps towards `lead` before the deadline, in case the runtime that renews the lease is
-    /// blocked or gone. Tenure's thread is neither, and its callers may have no timers.
+    /// Sleeps until it is time to check the lease again, in case the runtime that renews it is
+    /// blocked or gone. This is not needed for a lease on Tenure's thread, whose callers may have
+    /// no timers.
     async fn own_timer(&self, lead: Duration) {
         if self.context().background {
             return pending().await;

@@ -29,7 +29,9 @@ struct State<J> {
     caller: Option<Waker>,
     /// Whether there was a wake-up since the last step began.
     woken: bool,
+    /// Whether the store has reported that the lock may be free.
     hint: bool,
+    /// The nonces whose sessions the store has reported as ended.
     #[expect(clippy::box_collection, reason = "rarely used, and every lease has the field")]
     ended_sessions: Option<Box<Vec<Nonce>>>,
 }
@@ -48,7 +50,7 @@ impl<J: Job> LeaseWaker<J> {
     pub(super) fn set_scheduler(&self, scheduler: Arc<Scheduler<J>>) {
         let mut state = locked(&self.state);
         state.scheduler = scheduler;
-        // The old scheduler's queue no longer counts.
+        // A wake-up that is queued at the old scheduler must not suppress one at the new.
         state.woken = false;
     }
 

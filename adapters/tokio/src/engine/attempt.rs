@@ -1,4 +1,5 @@
-//! An acquire that a local queue runs for whichever of its waiters remains.
+//! Lets an engine run the attempt of a local queue. Such an acquire has no caller at first, and its
+//! grant goes to one of the waiters that remain at that time.
 
 use std::{mem, sync::Arc};
 
@@ -25,13 +26,15 @@ impl Engine {
         self.attempt().map(|attempt| mem::take(&mut attempt.reports)).unwrap_or_default()
     }
 
-    /// Makes the granted lease that of `lock`, which had `seen` that token at its call. The
-    /// machine, and so the nonce, the token and the deadline, stay as they are (S46).
+    /// Gives the granted lease to the caller of `lock`. `seen` is the highest token that `lock` had
+    /// seen when that call began. The machine is kept, so the nonce, the token and the deadline do
+    /// not change (S46).
     pub(crate) fn assign_to(&mut self, lock: &Arc<LockContext>, seen: Option<Token>) {
         self.context = Arc::clone(lock);
         let (Some(got), Some(history)) = (self.token, &mut self.history) else { return };
         lock.remember(got);
 
+        // A token that is not above every token seen before means that the store has lost data.
         let highest_holder = history.attempt.take().and_then(|attempt| attempt.highest_holder);
         let seen = [highest_holder, seen].into_iter().flatten().max();
         let went_back = seen.filter(|seen| got <= *seen).map(|seen| TokenWentBack { seen, got });

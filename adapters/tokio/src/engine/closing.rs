@@ -13,16 +13,19 @@ impl Engine {
             return;
         }
         if self.usage == Usage::InUse {
+            // Work may still be running, so the lease is reported lost but is not released.
             self.stop_machine();
             self.apply(Event::Lost { reason: LOST });
         } else {
+            // No work has the lease yet, so the acquire is cancelled and cleaned up.
             self.usage = Usage::Cancelled;
             self.publisher.publish(Status::Lost { reason: LOST });
             self.give_up();
         }
     }
 
-    /// Like [`close`](Self::close), and leaves whatever is unfinished to expire.
+    /// Like [`close`](Self::close), but also abandons any unfinished release or cleanup, so that
+    /// what remains in the store expires.
     pub(crate) fn disconnect(&mut self) {
         if self.usage == Usage::Recording {
             self.usage = Usage::InUse;
@@ -45,6 +48,7 @@ impl Engine {
     pub(super) fn stop_machine(&mut self) {
         self.machine = Box::new(Stopped { release_found_gone: self.machine.release_found_gone() });
         self.phase = Phase::Closed;
+        // The lease has ended and the machine is closed, so both flags are true.
         self.in_flight.drop_useless(true, true);
     }
 }

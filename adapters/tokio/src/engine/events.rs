@@ -6,7 +6,8 @@ use super::{Engine, Phase, telemetry};
 use crate::status::{Status, TokenWentBack};
 
 impl Engine {
-    /// Updates the state first and logs afterwards, because a subscriber or a recorder may panic.
+    /// Applies one event. It updates the state first and logs afterwards, because a tracing
+    /// subscriber or a metrics recorder may panic.
     pub(super) fn apply(&mut self, event: Event) {
         let token = self.token;
         if matches!(event, Event::Lost { .. } | Event::Denied { .. }) {

@@ -1,4 +1,4 @@
-//! The failures and refusals that an acquire has met, and the error that they add up to.
+//! The failures and refusals that an acquire has met, from which its final error is built.
 
 use std::time::{Duration, SystemTime};
 
@@ -19,11 +19,11 @@ use crate::{
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
-    /// Whether `contended` has come from the store, or a writer in the local queue must act as if
-    /// it had.
+    /// Whether the store itself has refused this acquire. It is also set for a queued writer that
+    /// must take the turnstile as if it had been refused.
     pub(super) was_refused: bool,
-    /// What the process's requests have met. An acquire that does not queue
-    /// gets it at its first refusal or failure.
+    /// The outcomes of all requests of this process for the lock. For an acquire that does not
+    /// queue, this is set at its first refusal or failure.
     pub(super) outcomes: Option<Outcomes>,
     /// The start of a wait that has a timeout.
     pub(super) began: Epoch,
@@ -43,6 +43,7 @@ pub(super) struct History {
     pub(super) since: Option<SystemTime>,
 }
 
+/// The state of an acquire that a local queue runs for its waiters.
 #[derive(Default)]
 pub(super) struct Attempt {
     pub(super) reports: Vec<Report>,
@@ -59,7 +60,7 @@ pub(crate) enum Report {
         after: Duration,
     },
     Refused(Contended),
-    /// A quorum `is_down` only without a majority.
+    /// A request failed. For a quorum, `is_down` is true only if no majority is left.
     Failed {
         error: StoreError,
         is_down: bool,

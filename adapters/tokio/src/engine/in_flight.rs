@@ -17,15 +17,18 @@ use crate::{
 #[derive(Default)]
 pub(super) struct InFlight(Box<[Entry]>);
 
+/// One request in flight.
 pub(super) struct Entry {
     pub(super) op: OpId,
     pub(super) request: Request,
     pub(super) sent: Instant,
+    /// When the request was sent, relative to the start of this process's acquire calls.
     pub(super) epoch: Epoch,
     pub(super) respond_by: Instant,
     /// How long to wait for the response if the caller's timeout came first. The release may
     /// overtake the request, and then only this response reveals a grant to undo (S7).
     pub(super) listen_until: Option<Instant>,
+    /// Shows whether the store's client is still holding the request back to limit its load.
     pub(super) admission: Admission,
     /// Whether the process's other waiters can see `admission`.
     pub(super) is_shared: bool,

@@ -1,4 +1,7 @@
-//! One machine together with its requests. The engine has no task and no timer of its own.
+//! The engine, which connects one of the core's state machines to a store.
+//!
+//! It has no task and no timer of its own. The driver calls [`Engine::step`], which passes the
+//! store's responses to the machine and sends the machine's requests.
 
 mod attempt;
 mod closing;
@@ -45,7 +48,7 @@ pub(crate) struct Engine {
     phase: Phase,
     /// Whether the store acknowledged the release, once that is known.
     released: Option<bool>,
-    /// When the last step asked for the next one, or `NEVER`.
+    /// When the next step is due, or `NEVER`.
     alarm: Instant,
     /// Whether a detach waits for a renewal.
     detaching: bool,
@@ -54,11 +57,11 @@ pub(crate) struct Engine {
     pub(crate) demand: Demand,
     usage: Usage,
     announced: Announced,
-    /// How the first step joins the local queue.
+    /// The mode in which the first step joins this process's other waiters in the store's queue.
     joins_as: Option<Mode>,
 }
 
-/// What closing the store does to an active lease.
+/// How far the caller relies on the lease, which decides what closing the store does to it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Usage {
     /// No work relies on the lease yet, so it is released.
@@ -84,9 +87,9 @@ enum Phase {
 /// A point in an acquire that a caller can wait for.
 #[derive(Clone, Copy)]
 pub(crate) enum Milestone {
-    /// As `Decided`, or the store reported another holder.
+    /// The acquire was decided, or the store reported another holder.
     Answered,
-    /// As `Decided`, or there is a [`Report`].
+    /// The acquire was decided, or there is a [`Report`] for its local queue.
     Reported,
     /// The lease was granted or denied.
     Decided,

@@ -54,6 +54,9 @@ impl Engine {
             telemetry::request_failed(&self.context.name, request.name(), &error, false);
             return;
         }
+
+        // A request that was cut short shows that the store is failing only once its full timeout
+        // has passed.
         if !is_cut_short || entry.listen_until.is_some_and(|until| until <= now) {
             self.share_failure(now, entry, &error);
         }
@@ -71,8 +74,9 @@ impl Engine {
         }
     }
 
-    /// Lets the process's waiters see whether the acquire in flight has been sent. Their timeouts
-    /// can end before the request's.
+    /// Lets this process's other waiters see whether the acquire in flight has been sent, or is
+    /// still held back by the store's client. They need that if their timeouts end before the
+    /// request's.
     pub(super) fn share_admission(&mut self) {
         if self.has_ended() {
             return;
@@ -80,7 +84,7 @@ impl Engine {
         let is_sharing = self.is_sharing();
         let Some(entry) = self.in_flight.latest_acquire() else { return };
         let is_wanted = is_sharing || entry.admission.is_held_back();
-        // Only once, or it could replace a later request.
+        // Each request is shared only once. Otherwise it could replace a later request.
         if entry.is_shared || !is_wanted {
             return;
         }

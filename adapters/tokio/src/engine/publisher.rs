@@ -23,7 +23,9 @@ struct Subscribers {
     stop: Option<CancellationToken>,
     /// The token of the group that this lease belongs to.
     group_stop: Option<CancellationToken>,
+    /// Notified at the warning, the loss and the start of the release.
     changed: Option<Arc<Notify>>,
+    /// A value that is dropped when the lease ends, such as a permit's place in its local queue.
     kept: Option<Box<dyn Send>>,
 }
 

@@ -1,4 +1,5 @@
-//! Queries. Those about validity read the clock, so they are correct even if a step is overdue.
+//! Read-only questions about an engine's lease. Those about validity read the clock, so their
+//! answers are correct even if a step is overdue.
 
 use std::time::{Duration, SystemTime};
 
@@ -107,7 +108,8 @@ impl Engine {
         self.history.as_ref()?.token_went_back
     }
 
-    /// Returns the grant's nonce and token, and the `now` of the first call.
+    /// Returns the grant's nonce, token and start time, if the holder records its identity. The
+    /// first call sets the start time to `now`.
     pub(crate) fn grant(&mut self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
         let history = self.history.as_mut()?;
         let nonce = history.nonce?;

@@ -14,13 +14,16 @@ use crate::{
     store_queue::{NextAction, Observation, StoreWaiter},
 };
 
-/// What the local waiters know of an engine's lease.
+/// What this process's other waiters have been told about an engine's lease.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Announced {
     /// The lease is not announced, or its end has been announced.
     Never,
+    /// The lease will be announced when it is granted.
     NotYet,
+    /// The grant has been announced.
     Held,
+    /// The start of the release has been announced, but not its end.
     Releasing,
 }
 
@@ -38,10 +41,10 @@ impl Engine {
         }
     }
 
-    /// Returns the whole step if this waiter may not ask the store yet. The machine is then not
-    /// polled, so it sends nothing.
+    /// If this waiter may not ask the store yet, returns a [`Step`] that only sleeps. The machine
+    /// is then not polled, so it sends nothing.
     pub(super) fn wait_in_queue(&mut self, cx: &Context<'_>) -> Option<Step> {
-        // Only now, so that one thread creates, uses and frees the queue.
+        // The waiter joins in its first step, so that one thread creates, uses and frees the queue.
         if let Some(mode) = self.joins_as.take() {
             let outcomes = self.outcomes();
             self.history.get_or_insert_default().waiter =
@@ -119,7 +122,8 @@ impl Engine {
 
         let history = self.history.get_or_insert_default();
         match obstacle {
-            // No callback runs, because on such a store it means that the waiter has its entry.
+            // `on_contended` is not called. With a store's queue, that callback means that this
+            // waiter has its own entry.
             Ok(contended) => {
                 if needs_turnstile {
                     history.was_refused = true;

@@ -14,9 +14,11 @@ use crate::{
 /// An acquire that belongs to no caller. Dropping it cancels it, and releases a late grant.
 pub(super) struct Attempt {
     pub(super) driver: Driver,
-    /// [`Wait::Once`] for a probe, and for a check of the local holder.
+    /// How long it waits. This is [`Wait::Once`] for a probe, and for a check whether the local
+    /// holder still has its lease.
     pub(super) wait: Wait,
-    /// Whether it began in place of an earlier waiter, whose requests timed out.
+    /// Whether it uses the settings of a later waiter, because the first waiter's requests timed
+    /// out.
     pub(super) overtakes: bool,
     /// Whether it waits for another holder: it was refused, or it blocks.
     pub(super) is_contended: bool,

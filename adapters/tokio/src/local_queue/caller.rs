@@ -24,10 +24,13 @@ use crate::{
 pub(super) type Mailbox = UnboundedSender<Message>;
 type Decision = Result<(Driver, Token), AcquireError>;
 
+/// A message to the task that runs the local queues.
 pub(super) enum Message {
     Join(Arc<Caller>),
-    /// An exit waits until the attempt has been given up, if it has no other waiter.
+    /// The caller has given up. The `PendingRelease` delays the process's exit until the attempt is
+    /// cancelled, if no other waiter needs it.
     Leave(Arc<Caller>, PendingRelease),
+    /// The queue with this key has something to do.
     Wake(Key),
     WakeAll,
 }
@@ -53,6 +56,7 @@ pub(super) struct Timeout {
     pub(super) end: Instant,
 }
 
+/// What the queue has told a caller so far.
 #[derive(Default)]
 struct Reply {
     decision: Option<Decision>,
@@ -63,7 +67,8 @@ struct Reply {
     waker: Option<Waker>,
 }
 
-/// A waiter's own end. Dropping it leaves the queue, or releases a grant that was not taken.
+/// The caller's handle to its wait. Dropping it leaves the queue, or releases a grant that the
+/// caller has not taken.
 pub(crate) struct Call {
     mailbox: Mailbox,
     caller: Arc<Caller>,
@@ -101,10 +106,12 @@ impl Call {
         Self { mailbox, caller, generation: Generation::current() }
     }
 
+    /// Waits until the wait is decided, or this writer should take the turnstile.
     pub(super) async fn answered(&self) {
         self.wait_for(|reply| (reply.has_ended || reply.needs_turnstile).then_some(())).await;
     }
 
+    /// Waits until the wait is decided, and returns the lease or the error.
     pub(super) async fn granted(&self) -> Decision {
         let decision = self.wait_for(|reply| reply.decision.take()).await;
         decision.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))

@@ -1,5 +1,5 @@
-//! The exclusive waiters of one process for a lock whose store is polled, wakes its waiters, or
-//! blocks.
+//! The local queue, in which the exclusive waiters of one process line up for a lock. It is used
+//! with stores that have no queue of their own.
 //!
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
@@ -35,7 +35,8 @@ pub(crate) enum Acquire {
 
 impl Acquire {
     /// Joins the queue, if the lock has one. A caller that cannot wait always asks the store.
-    /// A multi-lock `needs_more` locks after each member but the last.
+    /// `needs_more` is true if the caller is a multi-lock that must acquire further locks after
+    /// this one.
     pub(crate) fn start(
         lock: &Arc<LockContext>,
         mode: Mode,
@@ -50,7 +51,8 @@ impl Acquire {
         Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
     }
 
-    /// Waits until the acquire is decided, or a writer should hold off readers (L10).
+    /// Waits until the acquire is decided, or until a writer should take the turnstile so that
+    /// readers cannot starve it (L10).
     pub(crate) async fn answered(&self) {
         match self {
             Self::Queued(call) => call.answered().await,

@@ -24,6 +24,7 @@ struct Streak {
 }
 
 impl Pause {
+    /// Records a grant with the settings `config`, which continues or ends the streak.
     pub(super) fn granted(&mut self, config: LeaseConfig) {
         if self.follows_holder {
             let since = self.streak.map_or_else(Instant::now, |streak| streak.since);

@@ -1,7 +1,8 @@
-//! The tries of a local queue whose store blocks.
+//! The probes of a local queue whose store blocks. A *probe* is an acquire that does not wait.
 //!
-//! A request that blocks is never refused, so it cannot tell a held lock from a silent store. A try
-//! before it or beside it can (L16).
+//! A request that blocks is never refused, so it cannot tell a held lock from a silent store. A
+//! probe, sent before or alongside it, can. That lets a wait end as `Busy` only if the lock was
+//! really taken (L16).
 
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use tokio::time::Instant;
 
 use super::attempt::Attempt;
 
+/// The state of a queue's latest probe.
 #[derive(Default)]
 pub(super) struct Probe {
     pub(super) running: Option<Attempt>,

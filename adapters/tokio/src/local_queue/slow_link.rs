@@ -1,4 +1,7 @@
-//! Tracks which attempt timeouts are too short for the link to the store (L14).
+//! Tracks which attempt timeouts are too short for the connection to the store.
+//!
+//! The queue then asks with the settings of a waiter that allows more time, so that an impatient
+//! waiter at the front does not block the others (L14).
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ pub(super) struct SlowLink {
     longest: Option<TimedOut>,
 }
 
-/// Ordered by the attempt timeout first.
+/// A request that timed out. Requests are ordered by their attempt timeout first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct TimedOut {
     attempt_timeout: Duration,

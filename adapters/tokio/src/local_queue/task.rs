@@ -38,12 +38,14 @@ const RETRY: Duration = Duration::from_millis(1);
 /// How many messages are handled before the task yields.
 const MESSAGES_PER_PASS: usize = 1_024;
 
+/// A queue, with the waker and the timer that cause its next step.
 struct Running {
     queue: LocalQueue,
     waker: Waker,
     alarm: Option<Pin<Box<Sleep>>>,
 }
 
+/// Wakes one queue by sending its key to the task.
 struct QueueWaker {
     mailbox: Mailbox,
     key: Key,

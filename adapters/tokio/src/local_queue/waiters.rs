@@ -17,7 +17,9 @@ use crate::{
 
 #[derive(Default)]
 pub(super) struct Waiters {
+    /// The waiters, by the start of their calls, which also serves as their ID.
     by_call: BTreeMap<Epoch, LocalWaiter>,
+    /// The IDs of the waiters that may need the turnstile.
     writers: BTreeSet<Epoch>,
     /// When to look at the timeout of each waiter that has one.
     alarms: BTreeSet<(Instant, Epoch)>,
@@ -106,8 +108,8 @@ impl Waiters {
     }
 
     /// Like [`receiver`](Self::receiver), but passes over the multi-locks that have used half of
-    /// their timeouts. Under overload, the first one never has time left for its other members
-    /// (L15).
+    /// their timeouts. Under overload, the first of them would have no time left for its other
+    /// members, and the grant would be wasted (L15).
     pub(super) fn receiver_with_time(&self, lock: &LockContext) -> Option<&Arc<Caller>> {
         for LocalWaiter { caller, is_past_half, .. } in self.by_call.values() {
             let is_late = caller.needs_more && *is_past_half;
@@ -118,7 +120,8 @@ impl Waiters {
         self.receiver(lock)
     }
 
-    /// Tells all waiters of each failure, and of the first of many holders. Returns whether it did.
+    /// Tells all waiters of `obstacle`, unless it is a holder and they already know of one. Returns
+    /// whether they were told.
     pub(super) fn notify_all(&mut self, obstacle: Obstacle) -> bool {
         let knows_of_holder = matches!(self.obstacle, Some(Ok(_)));
         let is_new = obstacle.is_err() || !knows_of_holder;
@@ -132,7 +135,8 @@ impl Waiters {
         is_new
     }
 
-    /// Has the first writer hold off readers, which serves the lazy writers behind it too (L10).
+    /// Tells the first writer to take the turnstile, so that readers starve neither it nor the
+    /// writers behind it (L10).
     pub(super) fn hold_off_readers(&mut self) {
         if let Some(id) = self.writers.first()
             && let Some(writer) = self.by_call.get_mut(id)

@@ -69,8 +69,8 @@ impl Due {
         system_time(self.check.end())
     }
 
-    /// Asks the record whether the job has to run, and returns the reason if not. Call it while
-    /// holding the lock, and after `None` check that the lease is still held.
+    /// Reads the job's record, and returns the reason to skip the job, or `None` if it has to run.
+    /// Call it while holding the lock, and after `None` check that the lease is still held.
     ///
     /// A failed request is retried for the longer of 30 s and one TTL. If the lock was requested
     /// with a timeout, the check ends with that timeout, but gets at least a second. With a timeout
@@ -85,7 +85,7 @@ impl Due {
         async move {
             let Self { check, record, wait } = due.clone();
             let decide = async move { record.drive(check, wait).await };
-            // It needs tokio's timers, which only Tenure's thread is sure to have.
+            // The check needs tokio's timers, which only Tenure's thread is sure to have.
             let step =
                 if due.record.background { thread::run(decide).await? } else { decide.await };
             due.reason_to_skip(step?)
@@ -132,11 +132,13 @@ impl Due {
     ///
     /// # Errors
     ///
-    /// The same as [`finish`](Self::finish), and [`TurnError::Stopped`] without a record if the
-    /// grace period began, or the lease was lost, before the job ended. The job ends when its last
-    /// [`run`](MultiGuard::run) returns, or with this call if it does not use `run`, or has since
-    /// called `should_stop` or `cancellation_token` before any signal. The lock is released in any
-    /// case.
+    /// The same as [`finish`](Self::finish). If the grace period began or the lease was lost before
+    /// the job ended, the error is [`TurnError::Stopped`], and nothing is recorded. The lock is
+    /// released in any case.
+    ///
+    /// The job normally ends when its last [`run`](MultiGuard::run) returns. It ends with this call
+    /// instead if it does not use `run`, or if it has since called `should_stop` or
+    /// `cancellation_token` before any stop signal.
     ///
     /// # Panics
     ///

@@ -1,4 +1,5 @@
-//! Requests for the fence that records until when a job is done.
+//! Reads and writes a job's *record*, the time until which the job counts as done. The store keeps
+//! it as the token of a fence, in Unix seconds, so it can only rise.
 
 use std::{
     fmt,
@@ -64,7 +65,7 @@ impl Record {
 
     fn time_limit(&self, wait: Wait) -> Duration {
         match (&self.lock, wait) {
-            // As long as the acquire of a try is retried.
+            // A single try retries its acquire for half the TTL, so its check gets the same time.
             (Some(lock), Wait::Once) => SHORTEST_CHECK.max(lock.config.term() / 2),
             (Some(lock), Wait::Until(end)) => SHORTEST_CHECK.max(end.saturating_since(lock.now())),
             _ => Duration::MAX,

@@ -13,7 +13,7 @@ use std::{
 /// The number of forks between the first process that used Tenure and this one.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
-/// Identifies a process among its ancestors.
+/// Identifies a process by the number of forks that led to it, so it differs from every ancestor's.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Generation(u32);
 

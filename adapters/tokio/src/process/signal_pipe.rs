@@ -5,9 +5,9 @@
 //! descriptor's number. In a child it is the parent's pipe or, once a daemon has closed its
 //! descriptors, nothing or a file of the application.
 //!
-//! So a child builds its runtime on a thread with a private descriptor table, in which that number
-//! is a silent socket. The runtime's descriptors are then copied to the same numbers in the real
-//! table.
+//! So a child builds its runtime on a thread with a private descriptor table. There, the pipe's
+//! number refers to a *silent socket*, which never delivers any data. The runtime's descriptors are
+//! then copied to the same numbers in the real table.
 
 use std::{
     fs,
@@ -31,10 +31,10 @@ use rustix::{
 };
 use tokio::runtime::{Builder, Runtime};
 
-/// Twice as many descriptors as a runtime has.
+/// How many descriptor numbers are reserved: twice as many as a runtime uses.
 const RESERVED: usize = 8;
 
-/// A number above the pipe's, or 0 if no ancestor has built a runtime.
+/// A descriptor number that is higher than the pipe's, or 0 if no ancestor has built a runtime.
 static ABOVE_PIPE: AtomicI32 = AtomicI32::new(0);
 
 /// Builds the only runtime of this process. No fork may happen meanwhile.
@@ -52,7 +52,8 @@ pub(super) fn build_runtime(builder: &mut Builder) -> io::Result<Runtime> {
     Ok(runtime)
 }
 
-/// Returns the highest descriptor that is a socket, as the pipe is.
+/// Returns the highest descriptor that is a socket. Tokio's signal pipe is a pair of sockets, so
+/// its number is no higher.
 fn last_socket() -> Option<RawFd> {
     let sockets = fs::read_dir("/proc/self/fd").ok()?.flatten().filter(|entry| {
         fs::read_link(entry.path()).is_ok_and(|link| link.to_string_lossy().starts_with("socket:"))

@@ -40,7 +40,8 @@ pub(crate) async fn init(address: &str) -> Result<(), ConnectError> {
     result.map_err(|error| mention_spaces(error, &address))
 }
 
-/// Adds to a refused login that its password file has spaces, which an editor does not show.
+/// Extends the error of a refused login if the password in its file starts or ends with white
+/// space, which an editor does not show.
 fn mention_spaces(error: ConnectError, address: &StoreAddress) -> ConnectError {
     let ConnectError::Unreachable(cause) = &error else { return error };
     if cause.kind() == ErrorKind::Authentication
@@ -107,7 +108,8 @@ fn provider(scheme: &str) -> Result<&'static Provider, ConnectError> {
 fn client(scheme: &str) -> Result<&'static Client, ConnectError> {
     let Provider { name, feature, client, .. } = provider(scheme)?;
     client.as_ref().ok_or_else(|| {
-        // No release file has SQL Server, so its users may never have built Tenure.
+        // The released binaries do not include SQL Server, so its users may need the commands to
+        // build Tenure.
         let commands = if *feature == "sqlserver" {
             ". In Tenure's repository, run `cargo install --locked --path cli --features sqlserver` \
              for the command, `cargo xtask dotnet pack --features default,sqlserver` for .NET, or \

@@ -6,7 +6,7 @@ use tenure_store::{ConnectError, Store, StoreAddress};
 pub(super) struct Provider {
     /// The name in messages.
     pub(super) name: &'static str,
-    /// The schemes of its clean addresses.
+    /// The URL schemes that select it, as they are after parsing.
     pub(super) schemes: &'static [&'static str],
     /// The cargo feature that provides its client.
     pub(super) feature: &'static str,
@@ -18,6 +18,7 @@ pub(super) struct Provider {
     pub(super) client: Option<Client>,
 }
 
+/// The functions of a store whose cargo feature is on.
 pub(super) struct Client {
     pub(super) connect: fn(StoreAddress) -> Task<Arc<dyn Store>>,
     /// `None` if the store needs nothing created.

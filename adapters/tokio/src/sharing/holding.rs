@@ -16,10 +16,12 @@ pub struct Holding {
     name: LockName,
     slot: Option<u32>,
     pub(super) exclusive: Option<Guard>,
-    /// `None` also for a permit that is one lease.
+    /// The lease of the shared hold. It is `None` if a permit's slot and shared hold are one lease,
+    /// which is then in `exclusive`.
     pub(super) shared: Option<Guard>,
     read_token: Option<ReadToken>,
-    /// Dropped when the work gives up the guard.
+    /// A value whose drop cleans up what a permit may have left in the store. It is dropped when
+    /// the work gives up the guard.
     remains: Option<Box<dyn Send + Sync>>,
 }
 

@@ -43,7 +43,8 @@ pub(super) async fn grant(
     Driver::acquire(lock, wait, Purpose::Part).instrument(span).await
 }
 
-/// Returns how long a caller waits at the slots before it joins their queue: five shortest polls.
+/// Returns how long a caller waits for a slot before it joins the semaphore's queue: five times the
+/// shortest poll pause.
 pub(super) fn brief_wait(lock: &LockContext) -> Duration {
     let (shortest_poll_pause, _) = lock.config.poll_pause();
     shortest_poll_pause.saturating_mul(5)
@@ -68,7 +69,8 @@ pub(super) fn random_below(lock: &LockContext, bound: u32) -> Result<u32, Acquir
     Ok(u32::from_le_bytes([a, b, c, d]) % bound)
 }
 
-/// Returns whether `name` has a holder. It may decide the order of waiters, and nothing else (S27).
+/// Returns whether `name` has a holder. The answer may be out of date, so it may affect the order
+/// of waiters, but must never grant a lock (S27).
 pub(super) async fn is_taken(store: &dyn Store, name: &LockName) -> Result<bool, StoreError> {
     Ok(store.inspect(name).await? != Inspection::Free)
 }

@@ -26,9 +26,13 @@ pub struct Member {
 
 /// One lease that a member needs.
 pub(super) enum Step {
+    /// A plain exclusive lock.
     Exclusive(Arc<LockContext>),
+    /// An exclusive lock whose waiter takes `turnstile` at the point `when`.
     Writer { lock: Arc<LockContext>, turnstile: Arc<LockContext>, when: Turnstile },
+    /// A shared hold on `lock`, acquired through `shared`. `queue` limits this process's readers.
     Shared { lock: Arc<LockContext>, shared: Arc<LockContext>, queue: Option<PermitQueue> },
+    /// One of a semaphore's slots.
     Slot(Box<Permits>),
 }
 

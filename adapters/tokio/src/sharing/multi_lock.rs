@@ -38,7 +38,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct MultiLock {
     members: Arc<[Member]>,
-    /// The members' positions, sorted by name (L11).
+    /// The members' positions, sorted by name. Acquiring in this order prevents deadlocks (L11).
     order: Arc<[usize]>,
 }
 
@@ -102,8 +102,8 @@ impl MultiLock {
             if !background {
                 return acquire.await;
             }
-            // On Tenure's thread it has timers, and keeps no part of a lock just because its caller
-            // is busy.
+            // On Tenure's thread the acquire has timers, and it does not sit on some members just
+            // because its caller is too busy to poll it.
             thread::run_with_leases(acquire).await.map_err(AcquireError::Failed)?
         }
     }
@@ -141,8 +141,8 @@ impl MultiLock {
         for &position in self.order.iter() {
             let member = &self.members[position];
 
-            // The wait for one lease can leave too little time to ask for the next. Its obstacle
-            // is then the cause, if it has taken half of the timeout.
+            // Waiting for one lease can leave too little time to ask for the next. If that wait
+            // took half of the timeout, the error reports what delayed it.
             let has_several_leases = self.order.len() * member.steps.len() > 1;
             if matches!(waits[position], Wait::Until(_)) && has_several_leases {
                 let is_early =

@@ -1,4 +1,7 @@
-//! The waiters of one process for a semaphore, or for a lock that has its most readers.
+//! The local queue for a semaphore, or for the readers of a store that limits their number.
+//!
+//! The queue has one *place* for each grant that the store can give. A caller needs a place to ask
+//! the store, and keeps it for as long as it holds its grant.
 
 use std::{
     future::poll_fn,
@@ -54,10 +57,13 @@ pub(super) struct Place {
     queue: Arc<Registered<Queue>>,
     /// Whether it counts towards the limit. A caller that cannot wait is admitted beyond that.
     counted: bool,
+    /// Whether the caller has waited behind others of its process.
     waited: AtomicBool,
     outcomes: Outcomes,
+    /// When the caller's acquire began.
     since: Epoch,
     granted: bool,
+    /// The slot that the caller holds or is asking for.
     slot: Mutex<Option<u32>>,
 }
 
@@ -129,8 +135,8 @@ impl Place {
         SlotWaiter { place: self, id: locked(&self.queue.state).window.join() }
     }
 
-    /// Runs `work` until the end of `wait`. That is reported as busy if the caller has been behind
-    /// holders or has been refused, unless the store fails.
+    /// Runs `work` until the end of `wait`. A timeout is reported as `Busy` if the caller has
+    /// waited behind holders or was refused, unless the store is failing.
     pub(super) async fn within<T>(
         &self,
         lock: &LockContext,
@@ -141,9 +147,10 @@ impl Place {
         timeout(time_left, work).await.map_err(|_| timeout_error(self.obstacle()))
     }
 
-    /// Returns what has been in the caller's way. One holder's token says nothing about the others.
+    /// Returns what has kept the caller from a grant. It leaves out the holder's token, because a
+    /// semaphore has several holders.
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
-        // Behind others, it relies on the first one's latest answer.
+        // A caller that waited behind others relies on the latest answer that any of them got.
         let since = if self.waited() { Epoch::default() } else { self.since };
         let obstacle =
             self.outcomes.obstacle(since).or_else(|| self.outcomes.held_back(self.since))?;

@@ -1,4 +1,8 @@
-//! How a permit is acquired: first the local queue, then the store in the way that it supports.
+//! Acquires a semaphore's permit: first a place in the local queue, and then a grant from the
+//! store.
+//!
+//! A permit is a slot and a shared hold on the name. Some stores grant both in one request, which
+//! is called a *whole* permit. In the methods here, `first` is the slot to try first.
 
 use std::{
     sync::{
@@ -25,6 +29,7 @@ use crate::{
     store_call::is_permanent,
 };
 
+/// The value of `Permits::last` when no slot is remembered.
 const NO_SLOT: u32 = u32::MAX;
 
 /// The permits of one semaphore.
@@ -74,7 +79,8 @@ impl Permits {
         // Boxed, so that those who wait in the local queue stay small.
         let part = Box::pin(self.ask_store(&place, first, wait)).await.map_err(|error| {
             let error = if can_wait { correct(error, place.obstacle()) } else { error };
-            // What a slot or the queue says about its holder is not about the semaphore.
+            // The holder of one slot, or of the queue, is not the holder of the semaphore, so its
+            // details are dropped.
             if matches!(error, AcquireError::Busy(_)) { lease::busy() } else { error }
         })?;
 

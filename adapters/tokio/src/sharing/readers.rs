@@ -65,7 +65,8 @@ pub(super) async fn acquire(
 
     let guard = if place.waited() {
         let acquire = async {
-            // Readers have no queue in the store, so this pause lets other processes in (L13).
+            // Readers have no queue in the store, so this pause keeps one process from starving the
+            // others (L13).
             let (shortest_poll_pause, _) = lock.config.poll_pause();
             sleep(shortest_poll_pause).await;
             lease::acquire(shared, Wait::Forever).await
@@ -81,7 +82,8 @@ pub(super) async fn acquire(
 
 /// A store as the readers of one lock use it: its shared view, behind the writers' turnstile.
 ///
-/// It needs no state. After `Busy`, the machine releases a nonce whose outcome was unknown.
+/// It needs no state. If an earlier request with an unknown outcome was granted, the machine
+/// releases that grant after it gets `Busy`.
 #[derive(Debug)]
 struct Readers {
     store: Arc<dyn Store>,

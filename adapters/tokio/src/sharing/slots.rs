@@ -1,4 +1,7 @@
 //! A permit's slot as an ordinary lock, on stores that cannot take a whole permit in one request.
+//!
+//! A long waiter also acquires the semaphore's *queue*, a separate lock, so that only its holder
+//! keeps asking for slots. In the methods here, `first` is the slot to try first.
 
 use std::{
     future::poll_fn,
@@ -30,11 +33,12 @@ use crate::{
     identify::identify,
 };
 
-/// The slots of a semaphore: one ordinary lock each (S38).
+/// The slots of a semaphore. Each is an ordinary lock, so permits cannot outnumber them (S38).
 pub(super) struct Slots {
     lock: Arc<LockContext>,
     slots: Vec<Slot>,
-    /// The same locks with a waiter's TTL. See [`LeaseConfig::for_slot_wait`].
+    /// The same locks with a short TTL, for waiting in a store's queue. See
+    /// [`LeaseConfig::for_slot_wait`].
     short: Option<Vec<Slot>>,
     plan: SlotPlan,
     queue: Arc<LockContext>,
@@ -125,8 +129,9 @@ impl Slots {
         found
     }
 
-    /// Asks for one slot after another, and goes on waiting for those that are taken. Returns
-    /// `None` a moment after all have refused. This spares a short wait the requests of the queue.
+    /// Asks for one slot after another, and keeps waiting for those that are taken. Returns `None`
+    /// shortly after all have refused. A short wait thus avoids the requests for the semaphore's
+    /// queue.
     async fn wait_briefly(&self, first: u32, wait: Wait) -> Option<Found> {
         let answered = &AtomicU32::new(0);
         let full = &Notify::new();

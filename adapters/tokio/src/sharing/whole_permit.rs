@@ -1,4 +1,7 @@
 //! A permit as one lease, on stores that take the slot and the shared hold in one request.
+//!
+//! A long waiter also acquires the semaphore's *queue*, a separate lock. Other waiters leave the
+//! last free slot to its holder. In the methods here, `first` is the slot to try first.
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -60,8 +63,8 @@ impl WholePermits {
         self.acquire(first, LastSlot::Leave, Wait::Once).await
     }
 
-    /// Waits without a limit. A caller that has not won a slot after a moment also waits for the
-    /// queue, whose holder gets the next one (L13).
+    /// Waits without a timeout. A caller that has not won a slot after a moment also waits for the
+    /// queue, whose holder gets the next slot. So no process is starved (L13).
     pub(super) async fn wait(&self, first: u32) -> Result<Part, AcquireError> {
         loop {
             let join_queue = async {
@@ -73,6 +76,9 @@ impl WholePermits {
                 permit = self.acquire(first, LastSlot::Leave, Wait::Forever) => return permit,
                 queue_guard = join_queue => queue_guard?,
             };
+
+            // This caller holds the queue, so it may take the last slot. If it loses the queue, it
+            // starts again.
             tokio::select! {
                 biased;
                 permit = self.acquire(first, LastSlot::Take, Wait::Forever) => return permit,
@@ -124,8 +130,8 @@ impl WholePermits {
         let report = options.on_failure.take();
         let asked = Arc::clone(&store);
         options.on_failure = Some(Arc::new(move |error| {
-            // After such a refusal the parts are acquired separately, which reports its own
-            // failures.
+            // After a permanent refusal, the slot and the shared hold are acquired separately.
+            // Those acquires report their own failures.
             let falls_back = is_permanent(error) && locked(&asked.permit).slot().is_none();
             if !falls_back && let Some(report) = &report {
                 report(error);

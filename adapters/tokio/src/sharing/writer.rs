@@ -16,14 +16,15 @@ use crate::{
     local_queue::Acquire,
 };
 
-/// The pauses between a writer's checks for readers.
+/// The first and the longest pause between a writer's checks whether readers hold the lock.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// In a store's own queue the check only serves `status`, and many waiters must not cause much
-/// load.
+/// The longest pause if the store has its own queue. There the turnstile only lets `status` show
+/// the waiting writer, and many waiters must not cause much load.
 const LONGEST_PAUSE_IN_QUEUE: Duration = Duration::from_secs(30);
 
-/// Acquires `lock` exclusively, and holds `turnstile` from the time `when` until the grant (L10).
+/// Acquires `lock` exclusively. From the point `when` until the grant, it holds `turnstile`, so
+/// that new readers cannot starve it (L10).
 ///
 /// It waits for both at once. So the turnstile, even that of a dead writer, never delays a writer.
 pub(super) async fn acquire(
@@ -69,8 +70,8 @@ pub(super) async fn acquire(
         never = keep_readers_out => match never {},
     };
 
-    // The release is awaited, so that the readers who are woken by the writer's release find the
-    // turnstile free. That is not worth a round trip for each of several waiters.
+    // The turnstile's release is awaited, so that readers who are woken by the writer's release
+    // find it free. If other writers are waiting, that is not worth a round trip for each of them.
     let others_wait =
         || granted.as_ref().is_ok_and(|(driver, _)| driver.view().demand() != Demand::Alone);
     if let Some(held) = held
@@ -85,6 +86,7 @@ pub(super) async fn acquire(
         .map_err(|error| correct(error, obstacle()))
 }
 
+/// Inspects `lock` with growing pauses until readers hold it.
 async fn until_readers_hold(lock: &LockContext) {
     let in_queue = lock.store.guarantees().sharing == Sharing::Queued;
     let mut pause = if in_queue { LONGEST_PAUSE } else { FIRST_PAUSE };

@@ -2,14 +2,16 @@
 
 use std::{collections::BTreeMap, mem, task::Waker};
 
-/// How many entries are active. With several, the next ones set up their watches during a hand-off.
+/// How many entries are *active*, that is, watch and poll. With several, the next ones set up their
+/// watches during a hand-off.
 const ACTIVE: usize = 4;
 
 /// The entries of one lock and mode. One that is behind several others cannot be granted next, and
 /// is dormant until they leave.
 ///
-/// Only the store knows the order. But an entry is behind those that were confirmed before it
-/// was requested, as long as the store keeps them, so both events are numbered.
+/// Only the store knows the order. But an entry must be behind every entry that was confirmed
+/// before it was requested, as long as the store keeps those. So each request and confirmation is
+/// an *event* with a rising number.
 #[derive(Default)]
 pub(super) struct Entries {
     events: u64,
@@ -17,7 +19,8 @@ pub(super) struct Entries {
     confirmed: BTreeMap<u64, u64>,
     /// The wakers of the dormant entries, by the event of their request.
     dormant: BTreeMap<u64, Waker>,
-    /// Readers are granted together, so each grant activates one more.
+    /// How many readers have been granted. Readers hold the lock together, so each grant makes one
+    /// more entry active.
     pub(super) granted_readers: usize,
 }
 
@@ -82,14 +85,19 @@ mod tests {
     #[test]
     fn an_entry_is_dormant_only_while_enough_others_are_certainly_ahead() {
         let mut entries = Entries::default();
+
+        // One entry is requested first but confirmed last. Six others come in between.
         let slow = entries.next_event();
         let ids = [(); ACTIVE + 2].map(|()| {
             let requested = entries.next_event();
             entries.add(requested, Waker::noop())
         });
         let slow = entries.add(slow, Waker::noop());
+
         assert!(!entries.is_dormant(slow), "the store may have it first");
         assert_eq!(ids.map(|id| entries.is_dormant(id)), [false, false, false, false, true, true]);
+
+        // Only the removal of an entry that is certainly ahead activates another.
         assert!(entries.remove(slow).is_empty());
         assert_eq!(entries.remove(ids[1]).len(), 1);
         assert!(!entries.is_dormant(ids[4]) && entries.is_dormant(ids[5]));

@@ -1,6 +1,7 @@
 //! The entries of one process in a store's own queue.
 //!
-//! It decides only who asks, so a mistake here can cost time, but never exclusion.
+//! This module decides only which waiters send requests. A mistake here can delay a waiter, but can
+//! never give a lock two holders.
 
 mod entries;
 mod waiter;

@@ -1,7 +1,8 @@
-//! One acquire among the others of its process, on a store that has a queue.
+//! Coordinates one acquire with the others of its process, on a store that has its own queue.
 //!
-//! Every waiter needs an entry there, to keep the order among processes. They enqueue a few at a
-//! time, and [`Entries`] decides which of them watch and poll.
+//! Every waiter needs an entry in that queue, to keep the order among processes. A [`Window`] lets
+//! them enqueue a few at a time. [`Entries`] then decides which entries are *active*, and watch and
+//! poll. The others are *dormant*, and are only renewed.
 
 use std::{
     future::poll_fn,
@@ -34,15 +35,18 @@ const RENEWING: usize = 32;
 
 static QUEUES: Registry<Mutex<Queue>> = Registry::new();
 
+/// The state that this process's waiters for one lock share.
 struct Queue {
     window: Window,
     entries: Entries,
     /// Whether the latest outcome was a refusal.
     was_refused: bool,
+    /// Limits the renewals of dormant entries to [`RENEWING`].
     renewing: Option<Arc<Semaphore>>,
-    /// Until when the others rely on those in the window, and on the active entries. A waiter that
-    /// is stepped by its caller may never be polled again.
+    /// Until when the waiters outside the window rely on those inside to make progress. There is a
+    /// limit, because a waiter that is stepped by its caller may never be polled again.
     window_deadline: Instant,
+    /// Likewise, until when the dormant entries rely on the active ones.
     entries_deadline: Instant,
     /// When a dormant entry was last activated as a precaution.
     activated_at: Instant,
@@ -58,26 +62,21 @@ pub(crate) struct StoreWaiter {
     stage: Stage,
     /// The nonce of its latest enqueue.
     nonce: Option<Nonce>,
-    /// Whether a claim was answered in the store's place.
+    /// Whether a claim was answered locally while the entry was dormant, and so must be repeated.
     missed_claim: bool,
     reported_failures: u64,
 }
 
 #[derive(Clone, Copy)]
 enum Stage {
+    /// The waiter has neither a place in the window nor an entry.
     Outside,
     /// It has this ID in the window, and is not admitted yet.
     Behind(u64),
     /// It was admitted at the event `since` of [`Entries`].
-    Asking {
-        id: u64,
-        since: u64,
-    },
+    Asking { id: u64, since: u64 },
     /// It has an entry in the store's queue.
-    Enqueued {
-        id: u64,
-        is_dormant: bool,
-    },
+    Enqueued { id: u64, is_dormant: bool },
 }
 
 /// What a waiter may do in this step.
@@ -143,8 +142,8 @@ impl StoreWaiter {
         matches!(self.stage, Stage::Asking { .. } | Stage::Enqueued { is_dormant: false, .. })
     }
 
-    /// Returns whether it is a writer that cannot leave it to the first waiter to hold off readers
-    /// (L10).
+    /// Returns whether this is a writer that must take the turnstile itself, even while it waits
+    /// behind others, so that readers cannot starve it (L10).
     pub(crate) fn needs_turnstile(&self) -> bool {
         self.mode.is_eager_writer()
     }

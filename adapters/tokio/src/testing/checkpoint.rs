@@ -1,4 +1,4 @@
-//! The points at which a side can be paused.
+//! The points at which an exploration can pause a *side*: the function under test, or its rival.
 
 use std::{
     collections::VecDeque,
@@ -48,6 +48,7 @@ impl Gate {
         drop(locked(&self.waiters).pop_front());
     }
 
+    /// Reports a checkpoint. Returns a receiver to wait on, or `None` if the side may go on.
     fn reach(&self, label: &str) -> Option<oneshot::Receiver<()>> {
         if self.participant.reach(label) {
             return None;
@@ -62,9 +63,10 @@ impl Gate {
 /// Runs `work` with a checkpoint after each of its waits. The caller must poll only when it is
 /// woken.
 ///
-/// The point is at the wake-up, so that a paused side has no statement in flight.
+/// The checkpoint comes after the wake-up, so that a paused side has no database statement in
+/// flight.
 pub(super) async fn at_every_await<F: Future>(work: F) -> F::Output {
-    // Tokio's budget would add waits that depend on the other side.
+    // Tokio's cooperative budget would add waits that depend on the other side.
     let mut work = pin!(tokio::task::unconstrained(work));
 
     loop {

@@ -1,4 +1,8 @@
 //! Runs an exploration in the caller's task.
+//!
+//! An exploration runs two *sides*: the function under test, which is paused and loses its lease,
+//! and a rival that then takes the lock. A *schedule* is one choice of the points at which they
+//! pause.
 
 use std::{
     any::Any,
@@ -29,7 +33,8 @@ type Ended<T> = (Option<Outcome<T>>, String);
 
 type Work<'a, T> = Callback<'a, Arc<dyn Store>, Ended<T>>;
 
-/// Tests `work` under every schedule of one expiry. Await the result in a tokio runtime.
+/// Tests `work` by expiring its lease at each point where it can pause. Each choice of points is a
+/// *schedule*. Await the result in a tokio runtime.
 ///
 /// For each schedule, this calls `setup`, runs `work` up to a [`checkpoint`](super::checkpoint),
 /// and expires its lease. A rival then runs up to one of its own points. Both finish, and `check`

@@ -1,4 +1,5 @@
-//! An exploration on memory stores, which this crate and the Python package drive.
+//! An exploration of pauses on memory stores, which this crate and the Python package drive. Its
+//! two *sides* are the function that is paused, and the rival that takes its lock.
 
 use std::sync::{Arc, Mutex};
 
@@ -20,7 +21,7 @@ pub struct Explorer {
     began: Instant,
 }
 
-/// Keeps a slow machine from expiring a lease.
+/// A clock that never advances, so that a slow machine cannot expire a lease.
 struct StoppedClock;
 
 impl Clock for StoppedClock {

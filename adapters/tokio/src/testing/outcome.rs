@@ -1,4 +1,5 @@
-//! How a side and a whole exploration end.
+//! How an exploration ends, and how each of its two *sides* does: the paused function and its
+//! rival.
 
 use std::{error::Error, fmt};
 
@@ -89,7 +90,7 @@ impl fmt::Display for ExplorationError {
     }
 }
 
-// `unwrap` and a test's `?` print this, and the timeline needs its lines.
+// `unwrap` and a test's `?` print the `Debug` form, so it must keep the timeline's line breaks.
 impl fmt::Debug for ExplorationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)

@@ -1,4 +1,5 @@
-//! One side in one run: what it holds, and its reports to the exploration.
+//! Tracks the leases of one *side* of an exploration, and reports its events. A side is the
+//! function that is paused, or its rival. Each *run* of a schedule has two new participants.
 
 use std::{
     fmt, mem,
@@ -30,7 +31,8 @@ pub struct Participant {
 #[derive(Default)]
 struct State {
     leases: Vec<Lease>,
-    /// A thread or task that outlives its side must not disturb a later run.
+    /// Whether the side's function has returned. Later reports are dropped, so that a thread or
+    /// task that outlives its side does not disturb a later run.
     has_ended: bool,
 }
 

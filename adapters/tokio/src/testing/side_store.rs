@@ -1,4 +1,4 @@
-//! The store that one side gets.
+//! The store that one *side* of an exploration gets: the function that is paused, or its rival.
 
 use std::sync::Arc;
 

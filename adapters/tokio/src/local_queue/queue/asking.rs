@@ -1,4 +1,8 @@
 //! Decides when the queue sends a request to the store, and with which waiter's settings.
+//!
+//! An *attempt* is the queue's acquire, and a *probe* is an extra one that does not wait. A *local
+//! holder* is a caller of this process that has the lock. With `is_urgent`, a waiter's timeout
+//! calls for an answer, so the queue asks at once.
 
 use std::{sync::Arc, task::Context};
 
@@ -63,7 +67,8 @@ impl LocalQueue {
         self.postpone_check(now);
         self.pause.until = None;
 
-        // Behind a local holder it asks only once, in case that lease was broken.
+        // Behind a local holder, the queue makes a single try, in case that holder's lease was
+        // broken.
         let wait = if self.holder.is_some() { Wait::Once } else { Wait::Forever };
         self.attempt = Some(self.start_attempt(caller, wait)?);
         self.poll_attempts(cx, now);
@@ -95,8 +100,8 @@ impl LocalQueue {
         Ok(None)
     }
 
-    /// Passes a lone waiter's timeout on to the store. A wait that the store ends keeps its
-    /// connection, and one that is cancelled does not.
+    /// Returns how long the blocking request may wait. A lone waiter's timeout is passed on to the
+    /// store, because cancelling the request would cost its connection.
     fn blocking_wait(&self, caller: &Caller) -> Wait {
         match caller.timeout {
             Some(timeout) if self.waiters.len() == 1 => Wait::Until(timeout.end),

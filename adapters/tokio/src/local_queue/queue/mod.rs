@@ -29,11 +29,15 @@ use crate::{
     store_call,
 };
 
-/// How many grants are rushed after a caller has given up between its grant and its guard (L15).
-/// The rush must end, because it passes over multi-locks. A lasting overload wastes one more each
-/// time.
+/// How many grants are rushed after a caller has given up between its grant and its guard, which is
+/// a sign of overload (L15). A *rushed* grant skips optional round trips, and passes over
+/// multi-locks that are short of time.
+///
+/// The rush must end so that those multi-locks are served again. A lasting overload therefore
+/// wastes one grant after each rush.
 const RUSHED_GRANTS: u8 = 20;
 
+/// The waiters of this process for one lock, and the acquire that runs on their behalf.
 pub(super) struct LocalQueue {
     /// Any lock of this store and name.
     lock: Arc<LockContext>,
@@ -46,7 +50,7 @@ pub(super) struct LocalQueue {
     holder: Option<Holder>,
     pause: Pause,
     slow_link: SlowLink,
-    /// What is left of [`RUSHED_GRANTS`].
+    /// How many more grants are rushed. See [`RUSHED_GRANTS`].
     rushed_grants: u8,
 }
 
@@ -118,7 +122,8 @@ impl LocalQueue {
     }
 
     fn fail(&mut self, caller: &Caller, error: AcquireError) {
-        // First, so that a caller who then exits waits for the attempt's cleanup.
+        // The caller leaves before it is told, so that if it then exits, the exit waits for the
+        // attempt's cleanup.
         self.leave(caller.since);
         caller.fail(error);
     }
