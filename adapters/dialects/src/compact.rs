@@ -1,5 +1,5 @@
-//! Removes comments and indentation from Lua and SQL at compile time, for WebAssembly, which is
-//! downloaded. Other targets send the text as it is written.
+//! Removes comments and indentation from Lua and SQL at compile time, to make the WebAssembly
+//! download smaller. Other targets send the text as it is written.
 #![allow(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
@@ -113,6 +113,7 @@ pub(crate) const fn sha1(text: &str) -> [u8; 40] {
         }
     }
 
+    // Write the five words of the state as eight hexadecimal digits each.
     let mut hex = [0; 40];
     let mut digit = 0;
     while digit < 40 {

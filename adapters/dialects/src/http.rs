@@ -9,7 +9,8 @@ pub(crate) fn header<'v>(headers: &'v str, name: &str) -> Option<&'v str> {
 
 /// Returns the name and the untrimmed value of each header.
 pub(crate) fn fields(headers: &str) -> impl Iterator<Item = (&str, &str)> {
-    // The compiler cannot prove that a search for a single `char` never panics.
+    // The separators are arrays because a search for a single `char` would link panic code: the
+    // compiler cannot prove that it never panics.
     headers.split(['\r', '\n']).filter_map(|line| line.split_once([':']))
 }
 

@@ -70,6 +70,7 @@ fn length(text: &[u8]) -> Option<usize> {
     let mut quoted = false;
     let mut escaped = false;
     for (at, byte) in text.iter().enumerate() {
+        // Whether this byte ends a string, an array or an object.
         let closes = match byte {
             _ if escaped => {
                 escaped = false;

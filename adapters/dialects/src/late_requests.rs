@@ -1,4 +1,5 @@
-//! A simulation of S47 for dialects whose acquire takes several operations.
+//! Checks that nothing sent during an acquire can free a later grant (S47), even if it arrives
+//! late. It is a simulation for the dialects whose acquire takes several operations.
 //!
 //! A real [`Lease`] acquires a lock while its operations are refused, lost or left unanswered, and
 //! other clients come and go. No time passes on the server, so nothing is freed by expiry.
@@ -21,10 +22,10 @@ use tenure_core::{
     RequestKind, Wait, Waiting,
 };
 
-/// The released C header promises that no request needs more responses.
+/// The most operations that one request may take. The released C header promises this limit.
 const MAX_OPERATIONS: usize = 8;
 
-/// A run that takes more steps does not end.
+/// A run that takes more steps than this counts as stuck.
 const MAX_STEPS: usize = 2_000;
 
 /// A model of a server, with a driver for its dialect.
@@ -78,6 +79,7 @@ struct Round {
 
 /// Runs the simulation from each of the `servers`.
 pub(crate) fn simulate<S: Server>(servers: &[S], waiting: Waiting) {
+    // Each `weight => value` is a choice. Most rounds are quiet, and a few have many rivals.
     let rivals = || prop_oneof![6 => Just(0), 2 => Just(1), 1 => Just(4)];
     let fate = prop_oneof![
         12 => Just(Fate::Answered),

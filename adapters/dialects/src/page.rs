@@ -1,7 +1,9 @@
-//! What the lock endpoint asks of Redis and PostgreSQL for a page. Not a stable API.
+//! The changes that the lock endpoint makes in Redis or PostgreSQL on behalf of a web page. Not a
+//! stable API.
 //!
-//! The holder record of a page's grant starts with `tenure:1:nonce=NONCE&`, followed by `takeable=1&` if
-//! the grant can be taken over. Every other client's record starts with `tenure:1:host=`.
+//! A *holder record* is the text with which a holder describes itself. That of a page's grant
+//! starts with `tenure:1:nonce=NONCE&`, followed by `takeable=1&` if the grant allows a forced
+//! take-over. Every other client's record starts with `tenure:1:host=`.
 
 use core::time::Duration;
 
@@ -11,12 +13,14 @@ use tenure_core::{Leader, Nonce, Token};
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Change<'a> {
-    /// Stores the grant's record, unless it has one of an endpoint. On Redis, it also extends the record
-    /// and the published value. On PostgreSQL, it erases those of earlier grants.
+    /// Stores the grant's holder record, unless an endpoint has already stored one. On Redis, it
+    /// also extends the expiry of the record and of the published value. On PostgreSQL, it erases
+    /// the records and values of earlier grants.
     Record(Nonce, Token, &'a [u8]),
     /// Publishes a value, unless a later edition is published.
     Publish(Leader, &'a [u8]),
-    /// Erases the record and the value of a nonce. This one needs the grant to have ended.
+    /// Erases the record and the value of a nonce. Unlike the other changes, it takes effect only
+    /// after the grant has ended.
     Erase(Nonce),
     /// Replaces a grant that can be taken over. If `nonce` has done so already, it only returns its token.
     /// On Redis, it also erases the old grant's record and value.

@@ -1,8 +1,9 @@
-//! Which places in a queue hold the lock, on stores that order their contenders: etcd and ZooKeeper.
+//! Decides which entries of a lock's queue hold the lock, on the stores that order their
+//! contenders: etcd and ZooKeeper. An entry is called a *place*.
 //!
 //! An exclusive place holds the lock when it is the first. A shared place holds it when no earlier
-//! place is exclusive. A place that is not marked as shared is exclusive, so clients that know no
-//! shared mode exclude readers and are excluded by them (invariants S33 and S34).
+//! place is exclusive. A place that is not marked as shared is exclusive. A writer is therefore the
+//! only holder (S33), even if its client knows nothing of readers (S34).
 
 /// A contender's place in a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

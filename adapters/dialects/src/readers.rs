@@ -46,7 +46,8 @@ pub const MARKER: Nonce = Nonce::from_bytes(*b"tenure:1:readers");
 /// The most readers that one lock can have.
 pub const MAX_READERS: usize = 128;
 
-/// The longest encoded list, in bytes.
+/// The longest encoded list, in bytes. Each entry has a space, a nonce of 32 digits, a colon, a
+/// token of up to 19 digits, a colon and an expiry of up to 16 digits.
 pub const MAX_LEN: usize = PREFIX.len() + MAX_READERS * (1 + 32 + 1 + 19 + 1 + 16);
 
 /// The latest expiry, in the year 2255. It is the end of the range in which doubles are exact.
@@ -68,7 +69,7 @@ pub struct ReaderList {
 pub struct Reader {
     /// The nonce of the attempt that joined.
     pub nonce: Nonce,
-    /// The reader's own token (S36).
+    /// The reader's token. Each reader draws its own from the lock's counter (S36).
     pub token: Token,
     /// The first time at which the entry no longer counts.
     pub expires_at: u64,

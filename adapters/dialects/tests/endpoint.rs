@@ -1,7 +1,9 @@
-//! The lock endpoint's dialect. The npm package's client and server also pass `endpoint.jsonl`.
+//! Tests the lock endpoint's dialect, mainly against the test vectors in `endpoint.jsonl`. The npm
+//! package's client and server pass the same vectors.
 //!
-//! Each vector has a request, a response (JSON, or a string with the body) and the client's outcome,
-//! with times in ms. A new server gives the responses that are marked `served`, in this order.
+//! Each vector has a request, a response (JSON, or a string with the body) and the client's
+//! outcome, with times in ms. The vectors marked `served` are those that a freshly started server
+//! must reproduce, in the order of the file.
 
 use core::time::Duration;
 
@@ -26,6 +28,7 @@ fn request_of(fields: &Value) -> Option<Request> {
     Request::new(hex("id")?.to_bytes(), kind, token).ok()
 }
 
+/// Describes `outcome` in the notation of the vectors.
 fn describe(outcome: Result<Reply, Failure>) -> String {
     match outcome {
         Ok(Reply::Granted { token, promise: Promise::Term(ttl), .. }) => {
@@ -53,14 +56,19 @@ fn passes_the_vectors() {
         let title = &vector["title"];
         let fields = &vector["request"];
         let response = &vector["response"];
+
+        // The request is encoded as the vector shows.
         let request = request_of(fields).unwrap();
         let sent = request.body(fields["name"].as_str().unwrap()).to_string();
         assert_eq!(&serde_json::from_str::<Value>(&sent).unwrap(), fields, "{title}");
 
+        // The response gives the expected outcome.
         let body = response.as_str().map_or_else(|| response.to_string(), String::from);
         let status = vector["status"].as_u64().unwrap().try_into().unwrap();
         let outcome = request.read(status, vector["retryAfter"].as_str(), body.as_bytes());
         assert_eq!(describe(outcome.map_err(|it| it.failure())), vector["outcome"], "{title}");
+
+        // Some vectors also have a part of the error's message, or the proof of the grant.
         if let Some(part) = vector["message"].as_str() {
             let message = outcome.unwrap_err().to_string();
             assert!(message.contains(part), "{title}: {message}");
@@ -104,6 +112,7 @@ fn a_grant_with_an_invalid_number_has_an_unknown_outcome() {
 #[test]
 fn a_long_message_is_shortened() {
     let body =
+        // The message is cut after 500 characters, not bytes.
         json!({"tenure": 1, "kind": "error", "code": "x", "message": "é".repeat(501)}).to_string();
     let error = acquire(Duration::from_secs(1)).read(400, None, body.as_bytes()).unwrap_err();
     assert_eq!(error.to_string(), format!("the lock endpoint said: {}… (x)", "é".repeat(500)));
@@ -111,8 +120,11 @@ fn a_long_message_is_shortened() {
 
 #[test]
 fn what_the_format_cannot_carry_is_refused() {
+    // A name may have 1,024 bytes, and each `é` takes two.
     assert!(check_name(&"é".repeat(512)).is_ok());
     assert!(check_name(&("é".repeat(512) + "a")).is_err());
+
+    // A renewal needs its token, and the endpoint has no watches.
     let renewal = RequestKind::Renew { nonce: NONCE, term: Duration::from_secs(1) };
     for kind in [renewal, RequestKind::Watch { nonce: NONCE }] {
         let failure = Request::new([1; 16], kind, None).unwrap_err().failure();

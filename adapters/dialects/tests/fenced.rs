@@ -1,7 +1,8 @@
-//! Simulates fenced calls on a model of PostgreSQL, with pauses, failing blocks and every isolation.
+//! Simulates fenced calls on a model of PostgreSQL, with pauses, failures and each isolation level.
 //!
-//! Each holder increments a counter by reading and then writing it, so only the fence keeps updates
-//! from being lost.
+//! A fenced call runs the user's code (the *block*) in a transaction that has checked the fence.
+//! Each holder's block increments a counter by reading and then writing it, so only the fence keeps
+//! updates from being lost.
 
 use alloc::collections::BTreeSet;
 use core::{slice, time::Duration};
@@ -16,9 +17,18 @@ const HOLDERS: u64 = 4;
 const TICK: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// A call that is not paused ends this long after its timeout at the latest.
+const IN_FAILED_TRANSACTION: &str = "25P02";
+const LOCK_NOT_AVAILABLE: &str = "55P03";
+const SERIALIZATION_FAILURE: &str = "40001";
+
+// The positions of two parameters in the statement that raises the fence.
+const WAIT_PARAMETER: usize = 0;
+const TOKEN_PARAMETER: usize = 4;
+
+/// How long after its timeout a call may still run, not counting its pauses.
 const SLACK: Duration = Duration::from_secs(2);
 
+/// A linear congruential generator.
 struct Random(u64);
 
 impl Random {
@@ -32,21 +42,25 @@ impl Random {
     }
 }
 
+/// The committed state of the database.
 #[derive(Default)]
 struct Database {
     now: Duration,
     fence: u64,
     /// How often the fence's row has been committed.
     version: u64,
+    /// The holder whose transaction has locked the fence's row.
     locked_by: Option<Token>,
     counter: u64,
     transactions: u32,
 }
 
+/// An open transaction, with its uncommitted values of the fence and the counter.
 #[derive(Default)]
 struct Transaction {
     id: u32,
     is_read_committed: bool,
+    /// The version of the fence's row that the transaction first saw.
     snapshot: Option<u64>,
     waits_until: Option<Duration>,
     fence: Option<u64>,
@@ -63,7 +77,9 @@ struct Holder<'a> {
     paused_for: Duration,
     progress: Progress,
     current: Option<(Attempt, Step<'a>, Transaction)>,
+    /// How often the block has run.
     blocks: u32,
+    /// The result, once the call has ended. `Err(None)` means that the block itself failed.
     outcome: Option<Result<(), Option<Error>>>,
 }
 
@@ -80,7 +96,7 @@ impl Database {
         let id = transaction.id.to_string();
 
         if transaction.has_failed {
-            Some(Err("25P02"))
+            Some(Err(IN_FAILED_TRANSACTION))
         } else if text.ends_with("READ COMMITTED") {
             transaction.is_read_committed = true;
             Some(Ok(Vec::new()))
@@ -96,6 +112,8 @@ impl Database {
         }
     }
 
+    /// Executes the statement that locks and raises the fence. Returns the fence's new token or the
+    /// SQLSTATE, or `None` while it waits for the row.
     fn raise(
         &mut self,
         holder: Token,
@@ -103,21 +121,21 @@ impl Database {
         statement: &Statement<'_>,
     ) -> Option<Result<u64, &'static str>> {
         let number = |index| statement.values().nth(index)?.to_string().parse::<u64>().ok();
-        let wait = Duration::from_millis(number(0)?);
+        let wait = Duration::from_millis(number(WAIT_PARAMETER)?);
         assert!(!wait.is_zero() && wait <= WAIT_SLICE);
 
         let snapshot = *transaction.snapshot.get_or_insert(self.version);
         let from_now = self.now.saturating_add(wait);
         let deadline = *transaction.waits_until.get_or_insert(from_now);
         if self.locked_by.is_some_and(|other| other != holder) {
-            return (self.now >= deadline).then_some(Err("55P03"));
+            return (self.now >= deadline).then_some(Err(LOCK_NOT_AVAILABLE));
         }
         if snapshot != self.version && !transaction.is_read_committed {
-            return Some(Err("40001"));
+            return Some(Err(SERIALIZATION_FAILURE));
         }
 
         self.locked_by = Some(holder);
-        Some(Ok(*transaction.fence.insert(self.fence.max(number(4)?))))
+        Some(Ok(*transaction.fence.insert(self.fence.max(number(TOKEN_PARAMETER)?))))
     }
 
     fn begin(&mut self, is_read_committed: bool) -> Transaction {

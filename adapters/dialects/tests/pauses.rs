@@ -1,4 +1,7 @@
-//! Explores two simulated sides that share a row lock, while their speeds vary with a seed.
+//! Runs the pause test's `Exploration` on two simulated functions, whose speeds vary with a seed.
+//!
+//! Both functions (the *sides*) follow the same script of steps, and share one lease and one
+//! database row lock. Arrays and `usize` values identify the first side as 0 and its rival as 1.
 #![allow(
     clippy::arithmetic_side_effects,
     clippy::indexing_slicing,
@@ -13,9 +16,11 @@ use core::time::Duration;
 use tenure_core::Token;
 use tenure_dialects::pauses::{Action, Ending, Event, Exploration, Grant, Options, Side};
 
+/// One instruction of a side's script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Acquire,
+    /// A place at which the exploration may pause the side.
     Point,
     LockRow,
     Write,
@@ -45,10 +50,13 @@ enum State {
     AtPoint,
 }
 
+/// The state of one run.
 #[derive(Default)]
 struct World {
     states: [State; 2],
+    /// Each side's next step, as an index into the script.
     positions: [usize; 2],
+    /// How many points the sides have reached in total.
     points: usize,
     tokens: [u64; 2],
     lock_holder: Option<usize>,
@@ -77,7 +85,8 @@ impl Simulation {
         }
     }
 
-    /// Returns the last action. The sides also run between the director's actions.
+    /// Carries out the exploration's actions, and returns the final `Pass` or `Fail`. The sides
+    /// also make progress between the actions.
     fn run(&mut self) -> Action {
         loop {
             match self.exploration.next(self.elapsed) {
@@ -93,7 +102,8 @@ impl Simulation {
                     let points = self.world.points;
                     self.let_sides_run();
 
-                    // A side that has reached a point since may have been blocked for a moment.
+                    // A side that has reached a point since the question may have been blocked for
+                    // a moment, so it is reported as blocked too.
                     self.exploration.answered(answer || self.world.points != points);
                 }
                 Action::Check => {
@@ -106,6 +116,7 @@ impl Simulation {
         }
     }
 
+    /// Makes up to three random choices of a side, and advances that side if it is running.
     fn let_sides_run(&mut self) {
         for _ in 0..self.below(4) {
             let index = self.below(2);

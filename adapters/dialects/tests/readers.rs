@@ -6,6 +6,7 @@ use core::time::Duration;
 use tenure_core::{Nonce, Promise, Reply, Token};
 use tenure_dialects::readers::{MAX_EXPIRY, MAX_LEN, MAX_READERS, Outcome, ReaderList, Request};
 
+/// Parses the request column of a vector in `readers.tsv`.
 fn request(text: &str) -> Request {
     let nonce = |hex: &str| Nonce::from_hex(hex.as_bytes()).unwrap();
     let micros = |digits: &str| Duration::from_micros(digits.parse().unwrap());
@@ -21,7 +22,8 @@ fn request(text: &str) -> Request {
     }
 }
 
-/// Returns the last three columns of a vector.
+/// Applies `request` to the `stored` list, and returns the last three columns of a vector: the
+/// outcome, the new list and its expiry. `-` is a free record, and `=` means no write.
 fn execute(stored: &str, now: u64, request: Request) -> [String; 3] {
     let list = match stored {
         "-" => Ok(ReaderList::new(now)),
@@ -57,6 +59,7 @@ fn the_vectors_hold() {
         assert_eq!(execute(stored, now.parse().unwrap(), request(requested)), expected, "{name}");
         count += 1;
     }
+    // This guards against a file that has lost vectors.
     assert!(count >= 39);
 }
 
@@ -70,6 +73,8 @@ fn the_longest_list_has_the_documented_length_and_no_longer_one_decodes() {
     let text = list.to_string();
     assert_eq!((text.len(), list.expires_at()), (MAX_LEN, Some(MAX_EXPIRY)));
     assert_eq!(ReaderList::decode(text.as_bytes(), 1), Ok(list));
+
+    // A list with one more reader is rejected.
     let longer = format!("{text} {}:1:1", Nonce::from_bytes([0xff; 16]));
     assert!(ReaderList::decode(longer.as_bytes(), 1).is_err());
 }
@@ -78,6 +83,7 @@ fn the_longest_list_has_the_documented_length_and_no_longer_one_decodes() {
 fn a_reply_promises_no_more_than_was_stored() {
     let nonce = Nonce::from_bytes([1; 16]);
     let token = Token::MIN;
+    // The list stores whole microseconds, so the TTL is rounded down.
     let requested = Duration::from_nanos(2_999);
     let term = Duration::from_micros(2);
     let granted = Reply::Granted { nonce, token, promise: Promise::Term(term) };

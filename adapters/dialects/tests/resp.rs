@@ -104,6 +104,7 @@ fn invalid_resp_is_rejected() {
 fn arbitrary_bytes_cause_no_panic_or_overrun() {
     let mut random = Random(0x9e37_79b9_7f4a_7c15);
     for round in 0..200_000 {
+        // Even rounds damage valid samples, and odd rounds draw from the characters of RESP.
         let mut bytes = if round % 2 == 0 {
             let whole = SAMPLES[random.below(SAMPLES.len())];
             let mut damaged = [whole, SAMPLES[random.below(SAMPLES.len())]].concat();
@@ -123,6 +124,7 @@ fn arbitrary_bytes_cause_no_panic_or_overrun() {
     }
 }
 
+/// Visits every nested value, and checks that each aggregate has as many elements as it claims.
 fn walk(value: &Value<'_>) {
     if let Value::Array(items) | Value::Map(items) | Value::Push(items) = value {
         assert_eq!(items.iter().inspect(walk).count(), items.len());

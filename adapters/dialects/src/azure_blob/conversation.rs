@@ -1,3 +1,8 @@
+//! Executes one lock request as a series of HTTP requests to Azure Blob Storage.
+//!
+//! An acquire takes the blob's lease, and then increments the token counter in the blob's metadata.
+//! *Looking* reads that metadata, and *counting* writes the new token to it.
+
 use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
@@ -81,8 +86,8 @@ pub struct Conversation {
 /// The operation whose response the conversation is waiting for.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// Reading the blob before the lease is acquired, because a failed acquire cannot release it
-    /// (S47).
+    /// Reading the blob before the lease is acquired. An acquire that fails later must not release
+    /// the lease, because a late release could free a later grant (S47).
     Checking,
     /// Finding out whether the blob's lease is this attempt's. `is_locked` is false if the lease
     /// status is hidden.

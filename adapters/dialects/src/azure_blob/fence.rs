@@ -33,6 +33,7 @@ pub type Verdict = Result<(), StaleToken>;
 #[derive(Clone, Copy, Debug)]
 pub struct FenceCheck {
     token: Token,
+    /// Whether the service has refused the write because of its token.
     refused: bool,
 }
 
@@ -45,7 +46,8 @@ impl FenceCheck {
             (201, _) => Ok(Ok(())),
             (412, "SequenceNumberConditionNotMet") if !self.refused => {
                 self.refused = true;
-                // A raise leaves the higher number unchanged, and returns it for the error.
+                // Raising to a stale token changes nothing, but returns the current sequence
+                // number, which the error needs.
                 return Step::Send(Operation::Raise { token: self.token });
             }
             // 412 is LeaseIdMissing: the blob is a lock's.

@@ -2,7 +2,8 @@
 //! ([`BlobName::of_leader`](super::BlobName::of_leader)), whose metadata identifies the leader.
 //!
 //! A leader first checks that its lease holds the lock, then replaces any value with a lower token
-//! or edition. An observer accepts the value only if the same lease holds the lock.
+//! or edition. The *edition* numbers the values of one leader, and to *show* a value is to publish
+//! it. An observer accepts the value only if the same lease holds the lock.
 
 use tenure_core::{Leader, Nonce, Token};
 

@@ -1,5 +1,5 @@
 //! The fence of an external resource: a [`record`] stored in the metadata of its own blob
-//! ([`BlobName::of_fence`](super::BlobName::of_fence)).
+//! ([`BlobName::of_fence`](super::BlobName::of_fence)). The stored token is called the *mark*.
 
 use core::time::Duration;
 

@@ -120,6 +120,7 @@ mod tests {
     #[test]
     fn name_with_too_many_segments_is_hashed() {
         for separator in ["/", "\\"] {
+            // A name may have 254 segments, and the prefix `~leader/` takes one of them.
             let name = |segments| vec!["a"; segments].join(separator).into_bytes();
             assert!(BlobName::of(&name(254)).to_string().starts_with("a%2F"));
             assert!(BlobName::of(&name(255)).to_string().starts_with('~'));

@@ -137,7 +137,8 @@ impl fmt::Display for Headers<'_> {
                 writeln!(f, "x-ms-lease-action: acquire\nx-ms-lease-duration: {seconds}")?;
                 writeln!(f, "x-ms-proposed-lease-id: {}", LeaseId(*nonce))?;
             }
-            // The marker is not `tenure1` with a token of 0, which older clients would refuse.
+            // A new blob is marked with `tenure0`. It cannot get `tenure1` with a token of 0
+            // instead, because older clients would refuse that.
             Operation::Create => {
                 f.write_str("x-ms-blob-type: BlockBlob\nif-none-match: *\n")?;
                 writeln!(f, "x-ms-blob-content-type: {LOCK_CONTENT_TYPE}\nx-ms-meta-tenure0: new")?;

@@ -14,24 +14,40 @@ const QUOTE_LIMIT: usize = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Error<'a>(pub(super) Cause<'a>);
 
+/// The kind of failure. `Reported` is an error that the endpoint itself sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause<'a> {
     NameTooLong,
     Unsupported,
-    Reported { failure: Failure, code: &'a str, message: &'a str },
+    Reported {
+        failure: Failure,
+        code: &'a str,
+        message: &'a str,
+    },
+    /// The response has the ID of another request, as a cached one would.
     OtherRequest,
     InvalidReply,
     Redirect,
-    Throttled { retry_after: Option<Duration> },
-    NotMounted { status: u16 },
-    Rejected { status: u16 },
-    NoReply { status: u16 },
+    Throttled {
+        retry_after: Option<Duration>,
+    },
+    /// The status shows that the application has no endpoint at this URL.
+    NotMounted {
+        status: u16,
+    },
+    Rejected {
+        status: u16,
+    },
+    NoReply {
+        status: u16,
+    },
 }
 
 impl Cause<'_> {
     /// Classifies a response that the endpoint did not write, such as a proxy's or a login page.
     pub(super) const fn of_status(status: u16, retry_after: Option<Duration>) -> Self {
         match status {
+            // A browser reports a redirect as the status 0.
             0 | 300..400 => Self::Redirect,
             429 => Self::Throttled { retry_after },
             404 | 405 => Self::NotMounted { status },
@@ -90,7 +106,8 @@ impl fmt::Display for Error<'_> {
 
 impl error::Error for Error<'_> {}
 
-/// The start of a JSON string's contents. Only quotes and slashes are unescaped.
+/// Displays the start of a JSON string's contents. It unescapes only quotes and slashes, and
+/// replaces control characters with spaces.
 struct Printable<'a>(&'a str);
 
 impl fmt::Display for Printable<'_> {

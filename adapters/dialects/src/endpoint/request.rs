@@ -11,7 +11,7 @@ const MAX_RETRY_AFTER: u64 = 60;
 /// One request to an endpoint. It writes the body, and reads the response.
 #[derive(Clone, Copy, Debug)]
 pub struct Request {
-    /// An ID has the format of a nonce.
+    /// The request's ID. It is not a nonce, but has the same format.
     id: Nonce,
     nonce: Nonce,
     operation: Operation,
@@ -67,12 +67,14 @@ impl Request {
         retry_after: Option<&str>,
         body: &'b [u8],
     ) -> Result<Reply, Error<'b>> {
+        // A response without the field `tenure` is not from the endpoint, but from a proxy, say.
         let Some(reply) = Json::read(body).filter(|json| json.get("tenure").is_some()) else {
-            // A holder must not wait beyond its lease.
+            // A renewal ignores `Retry-After`, because the holder must not wait beyond its lease.
             let is_renewal = matches!(self.operation, Operation::Renew { .. });
             let retry_after = if is_renewal { None } else { retry_after.and_then(delay) };
             return Err(Error(Cause::of_status(status, retry_after)));
         };
+
         let is_error = text(reply, "kind") == b"error";
         // The endpoint may refuse a request before it has read the ID.
         let is_early_error = is_error && reply.get("id").is_none();

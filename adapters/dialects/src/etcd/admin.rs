@@ -117,14 +117,16 @@ pub fn lock_of(key: &[u8]) -> Option<(&[u8], LeaseId)> {
     Some((lock, LeaseId::new(id)?))
 }
 
-/// Returns whether a key is a lock's and not an application's. It must be attached to the lease that it is
-/// named after, and be Tenure's, empty as with `etcdctl lock`, or rewritten as a leader's is.
+/// Returns whether a key belongs to a lock rather than to an application. The key must be attached
+/// to the lease that it is named after. Its value must be Tenure's marker, be empty as with
+/// `etcdctl lock`, or have been overwritten as a leader's is.
 #[must_use]
 pub fn is_lock(found: &KeyValue<'_>) -> bool {
     is_named_after_lease(found)
         && (is_marked(found) || found.value.is_empty() || found.is_rewritten())
 }
 
+/// Returns whether the key's value is the marker that Tenure writes for a writer or a reader.
 fn is_marked(found: &KeyValue<'_>) -> bool {
     nonce_in(found.value).or_else(|| layout::reader_in(found.value)).is_some()
 }

@@ -1,3 +1,8 @@
+//! Executes one lock request as a series of etcd operations.
+//!
+//! Each attempt puts one key in the lock's queue, and the first key holds the lock. In this file,
+//! *lease* means etcd's own lease object, which deletes its keys when it expires.
+
 use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};

@@ -16,7 +16,7 @@ pub fn inspect(lock: &[u8]) -> (Inspect<'_>, Step<'_, Observation>) {
 #[derive(Clone, Debug)]
 pub struct Inspect<'a> {
     pub(super) lock: &'a [u8],
-    /// Whether to read all keys, because the first one was not a contender's.
+    /// Whether to read all keys under the lock's name, because the first was not a queue entry.
     all: bool,
     holder: Option<Holder>,
 }

@@ -25,8 +25,8 @@ const MIN_LEASE_SUFFIX_LEN: usize = 15;
 /// Starts publishing `value` for `leader`, whose key is attached to `lease`. The result is `false`
 /// if the leader does not hold `lock` with its token.
 ///
-/// A delayed earlier proclamation cannot overwrite this one (invariant S32). etcd stores no
-/// edition, so the caller must send proclamations in order.
+/// An earlier proclamation that was delayed cannot overwrite this one (S32). etcd does not store
+/// the edition, which numbers a leader's values, so the caller must send proclamations in order.
 #[must_use]
 pub fn proclaim<'a>(
     lock: &'a [u8],
@@ -49,6 +49,7 @@ pub struct Proclaim<'a> {
     lease: LeaseId,
     token: Token,
     value: &'a [u8],
+    /// Whether the write has been sent.
     put: bool,
 }
 
@@ -103,8 +104,10 @@ pub type Seen<R> = (R, Option<Duration>);
 /// A leader lookup in progress.
 #[derive(Clone, Debug)]
 pub struct ReadLeader<'a, K, R> {
+    /// The inspection that finds the lock's holder.
     holder: super::Inspect<'a>,
     keep: K,
+    /// The result of `keep`, while the lease's TTL is being read.
     kept: Option<R>,
 }
 

@@ -1,7 +1,9 @@
-//! The fence for readers (invariant S37), on the key of the [`fence`] for writers.
+//! The fence for readers, which rejects a reader once a later writer was accepted (S37). It shares
+//! its key with the [`fence`] for writers.
 //!
-//! Readers keep a note in `RESOURCE:read:1`: two tokens of 19 digits, or one if no writer came
-//! before. To fence a read, read the data first and call [`admit`] afterwards.
+//! Readers also keep a *note* in `RESOURCE:read:1`: the token to which a reader raised the fence,
+//! and that of the last writer, if there was one. Each has 19 digits. To fence a read, read the
+//! data first and call [`admit`] afterwards.
 
 use tenure_core::{ReadNote, ReadToken, SharedFence};
 
@@ -33,7 +35,9 @@ pub fn admit(resource: &[u8], token: ReadToken) -> (FenceCheck<'_>, Step<'_, Ver
 pub struct FenceCheck<'a> {
     resource: &'a [u8],
     token: ReadToken,
+    /// Whether this is an `install`, which may raise the fence.
     installs: bool,
+    /// Whether the transaction that raises the fence has been sent.
     writing: bool,
 }
 

@@ -1,4 +1,8 @@
-//! The steps of one transaction.
+//! The steps of one transaction of a fenced call.
+//!
+//! A fenced call runs the user's code (the *block*) in a transaction that has locked and checked
+//! the fences. A *claim* is the name of one fence with the holder's token for it. A *blocker* is
+//! another transaction that keeps a fence's row locked.
 
 use core::time::Duration;
 
@@ -20,21 +24,26 @@ pub struct Attempt {
     /// The statement that is in flight.
     state: State,
     transaction: TransactionId,
-    /// SQLite's `busy_timeout` as the application has set it, in milliseconds.
+    /// The application's own value of SQLite's `busy_timeout`, in milliseconds. It is restored
+    /// after the check.
     own_wait: u64,
 }
 
+/// The statement whose response is awaited.
 #[derive(Clone, Copy, Debug)]
 enum State {
     FindBlocker,
     SetIsolation,
+    /// Reads SQLite's timeout for locks, to restore it later.
     ReadWait,
+    /// Shortens the timeout for locks.
     LimitWait,
-    /// With the index of the claim.
+    /// Locks and raises the fence of the claim with this index.
     Raise(usize),
-    /// With the result of the check.
+    /// Restores the timeout. It carries the result of the fences' check.
     RestoreWait(Result<(), Setback>),
     SetSavepoint,
+    /// Checks after the block that the transaction is still the same one.
     Verify,
 }
 
@@ -122,7 +131,8 @@ impl Attempt {
     fn set_isolation<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
         let level = match (call.dialect.server, self.is_install()) {
             _ if call.is_in_test_transaction => None,
-            // At a higher level, it would fail whenever it had to wait for a commit.
+            // The install uses `READ COMMITTED`. At a higher level it would fail whenever it had to
+            // wait for another transaction's commit.
             (Server::Postgres, true) => Some(Isolation::ReadCommitted),
             (Server::Postgres | Server::Mysql, false) => call.isolation,
             (Server::Mysql, true) | (Server::Sqlite, _) => None,

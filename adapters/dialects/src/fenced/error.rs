@@ -1,4 +1,7 @@
 //! Why a fenced transaction fails, and what the servers' errors mean for it.
+//!
+//! The *block* is the user's code that runs in the transaction. A *claim* is the name of one fence
+//! with the holder's token for it.
 
 use core::{error, fmt};
 
@@ -10,7 +13,7 @@ use super::{Server, TransactionId};
 pub const READER: &str =
     "a reader has no token for writes, so it cannot run a fenced transaction: take the write lock";
 
-/// The message for an error for which [`leaves_commit_unknown`] holds.
+/// The message for a failed commit that [may have taken effect](leaves_commit_unknown).
 pub const COMMIT_UNKNOWN: &str = "the connection failed during the commit, so the outcome of the \
     fenced transaction is unknown: read the data before you repeat the work";
 
@@ -30,7 +33,7 @@ pub enum Error {
         claim: usize,
         /// The kind of database.
         server: Server,
-        /// That transaction, if the server tells.
+        /// The blocking transaction, if the server reveals it.
         blocker: Option<Blocker>,
     },
     /// The call is inside the block of another call of its lease, on the same database.

@@ -1,7 +1,8 @@
 //! The statements and retry rules of a fenced transaction, which runs on the application's own
 //! database client.
 //!
-//! One call takes one or more transactions, and an [`Attempt`] leads the driver through each:
+//! The *block* is the user's code that the fence protects. One call takes one or more transactions,
+//! and an [`Attempt`] leads the driver through each:
 //!
 //! 1. [`Stage::Install`] raises the fences to the holder's tokens, and commits. From then on earlier
 //!    holders are rejected, even if the block rolls back (S18).
@@ -76,7 +77,8 @@ pub enum Isolation {
 pub struct Call<'a> {
     /// The kind of database, from [`Server::dialect`].
     pub dialect: Dialect,
-    /// At least one, sorted by name, so that two calls cannot deadlock.
+    /// The fences to check. There must be at least one, and they must be sorted by name, so that
+    /// two calls cannot deadlock.
     pub claims: &'a [Claim<'a>],
     /// The level of the block's transaction, if the client does not set it.
     pub isolation: Option<Isolation>,

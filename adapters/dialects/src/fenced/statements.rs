@@ -23,7 +23,7 @@ const MAX_MILLIS: u64 = i32::MAX as u64;
 #[derive(Clone, Copy, Debug)]
 pub struct Statement<'a> {
     text: &'static str,
-    /// Follows the text, for a setting that takes no placeholder.
+    /// A number to append to the text, for a setting that takes no placeholder.
     argument: Option<u64>,
     values: [Option<Value<'a>>; MAX_VALUES],
 }
@@ -87,7 +87,7 @@ pub(super) struct Raised {
     pub(super) had_written: bool,
 }
 
-/// One second is MySQL's shortest wait.
+/// Limits the wait for a row lock to one second, which is the shortest that MySQL allows.
 pub(super) const LIMIT_MYSQL_WAIT: Statement<'_> =
     Statement::plain(include_str!("mysql_limit_wait.sql"));
 
@@ -111,7 +111,8 @@ pub(super) const fn set_isolation(level: Isolation) -> Statement<'static> {
     })
 }
 
-/// A server and the statement of its fence. If this is a constant, a program contains no other.
+/// A server and the function that builds its fence statement. A program that uses a constant
+/// `Dialect` links only that server's statement.
 #[derive(Clone, Copy, Debug)]
 pub struct Dialect {
     pub(super) server: Server,
@@ -132,10 +133,11 @@ impl Server {
     }
 }
 
-/// It is an upsert even when the row exists. An `UPDATE` might scan the table, and serializable
-/// transactions under different locks would then conflict.
+/// Builds the statement that raises a fence. It is an upsert even when the row exists, because an
+/// `UPDATE` might scan the table, and serializable transactions under different locks would then
+/// conflict.
 fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
-    // In a savepoint, the setting would last for the rest of the test.
+    // In a test's savepoint, the idle timeout would stay set for the rest of the test.
     let idle_timeout = if call.is_in_test_transaction { None } else { call.idle_timeout };
     let values = [
         Value::Number(millis(wait)),

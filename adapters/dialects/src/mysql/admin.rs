@@ -2,6 +2,8 @@
 
 use crate::sql::{AdminStatements, HolderTexts};
 
+/// Builds the statements on `tenure_v1_holder` for the locks of one `$kind`, which are stored in
+/// `$table`.
 #[rustfmt::skip]
 macro_rules! holders {
     ($kind:literal, $table:literal) => {

@@ -5,7 +5,8 @@ pub(super) fn read(code: ErrorCode) -> ErrorReply {
     ErrorReply::read(RULES, code)
 }
 
-/// The refusals that `get_lock_pinned.sql` reports by its result.
+/// The two refusals that `get_lock_pinned.sql` reports in its result row instead of as an error. A
+/// connection is *pinned* if no proxy shares its server session with other clients.
 pub(super) const NOT_PINNED: ErrorReply = ErrorReply::of(&PINNED[0]);
 pub(super) const OTHER_COUNTER: ErrorReply = ErrorReply::of(&PINNED[1]);
 

@@ -46,8 +46,8 @@ pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     install(resource, token)
 }
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
-/// the first read.
+/// Starts installing a reader's token, so that the fence refuses earlier writers (S37). Commit it
+/// before the first read.
 #[must_use]
 pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {
@@ -108,6 +108,8 @@ mod tests {
 
     #[test]
     fn a_verdict_is_read() {
+        // The token is 33. The last insert ID is the fence's value, and the number of changed rows
+        // makes no difference.
         for changed in 0..3 {
             assert_eq!(verdict(Answer::done(changed, 33)), Ok(Ok(())));
             let stale = verdict(Answer::done(changed, 34)).unwrap().unwrap_err();

@@ -3,6 +3,10 @@
 //! Send all requests of one attempt on one connection. The server grants a name again to the
 //! connection that holds it, so never [`acquire`] a lock that the connection may hold. [`try_lock`]
 //! checks this on the server.
+//!
+//! Such a lock has no token of its own. To *count* is to commit the next token in the table
+//! `tenure_v1_counter`. A *probe* checks that the lock is still held, in place of a renewal. A
+//! connection is *pinned* if no proxy shares its server session with other clients.
 
 use core::time::Duration;
 
@@ -27,8 +31,9 @@ pub const STATEMENTS: [&str; 4] = [LOCK, COUNT, PROBE, UNLOCK];
 const LOCK: &str = "\
 SELECT GET_LOCK(?, 0), CONNECTION_ID(), (SELECT token FROM tenure_v1_counter WHERE key_hash = ?)";
 const COUNT: &str = include_str!("count.sql");
-/// Also checks `read_only`: a demoted server keeps its locks, but they do not exclude the new
-/// primary's clients. The setting is a number, or a word in MariaDB 12.
+/// Checks that this connection holds the lock. It also checks `read_only`: a demoted server keeps
+/// its locks, but they do not exclude the new primary's clients. The setting is a number, or a word
+/// in MariaDB 12.
 const PROBE: &str = "\
 SELECT IS_USED_LOCK(?) = CONNECTION_ID() AND CAST(@@global.read_only AS CHAR) IN ('0', 'OFF'),
     CONNECTION_ID()";
@@ -105,6 +110,7 @@ impl<'a> Conversation<'a> for TryLock<'a> {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Option<Locked>> {
         if let (Stage::Locking, Answer::Row([result, _, _])) = (self.0.stage, answer) {
             match result.integer() {
+                // `GET_LOCK` returns 1 if it has taken the lock.
                 Some(1) => return Step::Done(Ok(None)),
                 Some(RESULT_NOT_PINNED) => {
                     return Step::Done(Err(DialectError::Answered(NOT_PINNED)));

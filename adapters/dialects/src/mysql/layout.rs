@@ -8,8 +8,9 @@ pub const SCHEMA: &str = include_str!("schema.sql");
 /// and make writes fail on a demoted server. The server closes the connection after [`SILENCE`], so
 /// the driver must ping it.
 ///
-/// They choose `READ COMMITTED`, unless a statement log forbids it. `REPEATABLE READ` is as safe,
-/// but an acquire that finds no [floor](super::prune) then locks a gap, which can delay new names.
+/// They choose `READ COMMITTED`, unless statement-based binary logging forbids it. `REPEATABLE
+/// READ` is as safe. But in a table that has no [floor](super::prune) row, an acquire then locks
+/// the gap where that row would be, which can delay the first acquire of other names.
 pub const SESSION: &str = include_str!("session.sql");
 
 /// The idle time after which the server closes a connection that ran [`SESSION`].

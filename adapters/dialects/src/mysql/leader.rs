@@ -1,6 +1,7 @@
 //! The value that a leader publishes.
 //!
 //! It is a row of `tenure_v1_leader`, and is visible only while the lock is held with its token.
+//! The *edition* numbers the values that one leader publishes.
 
 use core::time::Duration;
 
@@ -24,9 +25,11 @@ pub enum Kind {
     GetLock,
 }
 
-/// Builds the statement that publishes a value if the lock has the leader's token. The lock's row
-/// stays share-locked until the statement ends, so the stored value's token is never higher. A last
-/// insert ID of 0 means that a later edition is already stored.
+/// Builds the statement that publishes a value if the lock has the leader's token. `$seen` names
+/// the file with the query for the lock's holder.
+///
+/// The lock's row stays share-locked until the statement ends, so the stored value's token is never
+/// higher. A last insert ID of 0 means that a later edition is already stored.
 macro_rules! proclaim {
     ($kind:literal, $seen:literal) => {
         concat!(

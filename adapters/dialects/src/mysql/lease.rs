@@ -20,9 +20,9 @@ pub use self::{Inspect as Look, Observation as Sight};
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
-/// A repeated acquire adds a microsecond to the expiry, because a statement that changes nothing
-/// does not wait for the disk. Without a binary log, InnoDB shows the first request's commit before
-/// it is durable (MySQL bug 74303).
+/// A repeated acquire adds a microsecond to the expiry, so that it waits for the disk: a statement
+/// that changes nothing does not. The wait is needed because, without a binary log, InnoDB shows
+/// the first request's commit before it is durable (MySQL bug 74303).
 const ACQUIRE: &str = include_str!("acquire.sql");
 const RENEW: &str = include_str!("renew.sql");
 const RELEASE: &str = include_str!("release.sql");

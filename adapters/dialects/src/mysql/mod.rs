@@ -8,10 +8,13 @@
 //!
 //! # Design
 //!
-//! The servers share no `RETURNING` clause, so each write passes its token through
+//! MySQL has no `RETURNING` clause, so each write returns its token through
 //! `LAST_INSERT_ID(expression)`; 0 means that no row was changed. The affected-row count is not
-//! used, because it depends on a connection flag. A column is assigned only from itself and from
-//! later columns, so the order of assignment does not matter.
+//! used, because it depends on a connection flag.
+//!
+//! Depending on the server and its mode, an assignment in an update sees either the old or the new
+//! values of the columns assigned before it. Each assignment therefore reads only its own column
+//! and those that are assigned after it, which gives the same result either way.
 //!
 //! A demoted (`read_only`) server keeps its connections and lets some users write. Each write
 //! therefore sets the token to null there, which fails with error 1048. A replica that replays the
@@ -55,6 +58,7 @@ pub mod settings;
 mod settings_issue;
 pub mod shared;
 
+// `SILENCE` is the idle time after which the server closes a connection.
 pub use layout::{SCHEMA, SESSION, SILENCE};
 pub use lock_name::UserLock;
 

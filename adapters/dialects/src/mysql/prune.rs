@@ -1,8 +1,9 @@
 //! Removes the rows of free locks.
 //!
-//! The floor is a row of the pruned table itself, whose key is [`Key::FLOOR`]. Its token is the
-//! first token of a name that has no row; without a floor that is 1. So clients need no other table
-//! or privilege, and a table that was never pruned has no such row.
+//! The *floor* is a table-wide minimum for new tokens: a name that has no row gets it as its first
+//! token, or 1 if there is no floor. It is a row of the pruned table itself, whose key is
+//! [`Key::FLOOR`], so clients need no other table or privilege. A table that was never pruned has
+//! no such row.
 //!
 //! A batch commits a floor above the tokens of its free rows, and then deletes the free rows below
 //! the floor. An acquire keeps a shared lock on the floor until it commits, so it cannot use a
@@ -17,6 +18,7 @@ use crate::sql::{
 /// The error for a missing table. A schema that predates elections has no table for leaders.
 const NO_TABLE: ErrorCode = ErrorCode::number(1146);
 
+/// The statements that prune one table.
 #[derive(Debug)]
 struct Texts {
     create_floor: &'static str,
@@ -26,6 +28,8 @@ struct Texts {
     delete_leaders: &'static str,
 }
 
+/// Builds the `Texts` for `$table`. The file `$free` has the condition for a free row. `$columns`
+/// and `$values` fill the other required columns of the floor's row.
 #[rustfmt::skip]
 macro_rules! texts {
     ($table:literal, $kind:literal, $free:literal, $columns:literal, $values:literal) => {
@@ -124,10 +128,12 @@ impl<'a> Conversation<'a> for Prune {
                     return Step::Done(Err(DialectError::Garbled));
                 };
                 self.batch.next = next;
+                // `highest` is the highest token of the batch's free rows, or 0 if there are none.
                 let Some(highest @ 1..) = highest.integer() else { return self.delete_leaders() };
                 self.stage = Stage::RaiseFloor { highest };
                 Step::Send(Statement::new(self.texts.raise_floor, [highest.into()]))
             }
+            // No row was updated, so the floor does not exist yet.
             (Stage::RaiseFloor { .. }, Answer::Done { last_id: 0, .. }) => Step::Done(Ok(None)),
             (Stage::RaiseFloor { highest }, Answer::Done { .. }) => {
                 self.stage = Stage::Delete;

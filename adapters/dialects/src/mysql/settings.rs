@@ -79,20 +79,25 @@ impl Query {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts about the server")]
 pub struct Settings {
+    /// The major and minor version.
     version: Option<(u32, u32)>,
     mariadb: bool,
     read_only: bool,
+    /// Whether each commit flushes InnoDB's log to disk.
     flushes: Option<bool>,
+    /// Whether a crash can leave half-written pages, because `innodb_doublewrite` is off.
     torn_pages: bool,
     binary_log: Option<bool>,
     syncs_log: bool,
     clustered: bool,
+    /// The connection ID from the login. It differs from `connection` behind a proxy.
     handshake_id: Option<u32>,
     connection: Option<i64>,
     sees_processes: bool,
     /// One bit for each table that is not InnoDB.
     other_engines: i64,
     replica: Option<bool>,
+    /// Whether any replica reads the binary log.
     log_readers: Option<bool>,
     get_lock: bool,
 }

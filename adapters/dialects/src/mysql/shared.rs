@@ -4,9 +4,10 @@
 //! the write that it returns, if any. A write whose last insert ID is 0 has changed nothing,
 //! because the row is no longer as it was read: start again.
 //!
-//! Most writes compare and edit only the reader's own entry, so readers do not collide, and a
-//! distant one is not starved by others that keep changing the list. The whole list is compared and
-//! replaced only to drop expired entries, and to remove the entry that the row's expiry belongs to.
+//! Most writes compare and edit only the reader's own entry. Readers therefore do not collide, and
+//! one with a slow link is not starved by others that keep changing the list. The whole list is
+//! compared and replaced only to drop expired entries, and to remove the entry that determines the
+//! row's expiry.
 
 use core::{
     fmt::{self, Write as _},
@@ -107,6 +108,7 @@ impl<'a> Operation<'a> {
     {
         let row = Row::read(row).ok_or(DialectError::Garbled)?;
         let unwritten = |reply| Ok(Decision { write: None, removed: None, reply, joins: false });
+        // A row without a readable list counts as held exclusively.
         let Some(before) = row.list() else {
             let retry_after = Some(Duration::from_micros(row.expires_at.saturating_sub(row.now)));
             let acquires = matches!(self.request, Request::Acquire { .. });
@@ -117,6 +119,7 @@ impl<'a> Operation<'a> {
             });
         };
 
+        // Apply the request to a copy of the list.
         let mut request = self.request;
         if let Request::Acquire { next_token, .. } = &mut request {
             *next_token = row.next_token().ok_or(DialectError::Garbled)?;
@@ -132,12 +135,13 @@ impl<'a> Operation<'a> {
             }
         };
 
+        // Choose the write from the change to this reader's own entry.
         let old = self.own_entry(&before);
         let new = self.own_entry(&after);
         if !outcome.changed() {
             let (Some(own), Reply::Granted { .. }) = (old, reply) else { return unwritten(reply) };
-            // Like an exclusive one, a repeated acquire changes the row, so that it waits for the
-            // disk.
+            // A repeated acquire still changes the row, as in the exclusive case, so that the
+            // server waits for the disk before it replies.
             let entry = Cursor::new(buffer).entry(own).ok_or(DialectError::Garbled)?;
             let key = self.key.into();
             let later = time(row.expires_at.saturating_add(1));

@@ -1,4 +1,7 @@
-//! Decides whether a side that makes no progress is blocked.
+//! Decides whether a function under test (a *side*) that makes no progress is blocked.
+//!
+//! A side is *blocked* if it waits for something that the other, paused side holds, such as a row
+//! lock. The user may supply a callback that tells this. Without one, a timeout decides.
 
 use core::time::Duration;
 
@@ -7,8 +10,8 @@ use super::{Action, Options};
 /// The pause between two calls of the user's callback.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// How long a side may make no progress before it counts as blocked. This is shorter than one wait
-/// of a fenced transaction, whose retry would look like progress.
+/// How long a side may make no progress before it counts as blocked. A fenced transaction waits
+/// longer than this for a row lock before it retries, and its retry would look like progress.
 const DEFAULT_BLOCKED_AFTER: Duration = Duration::from_millis(500);
 
 /// The cap on the time counted for one wait. A longer wait means that the whole process stalled.
@@ -28,9 +31,14 @@ pub(super) struct BlockDetector {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
+    /// Nothing is known since the last progress.
     Unknown,
+    /// The user's callback has been asked, and has not confirmed a block.
     Asked,
-    Waiting { since: Duration },
+    /// The driver was told to wait, at the time `since`.
+    Waiting {
+        since: Duration,
+    },
     Blocked,
 }
 
@@ -38,7 +46,8 @@ impl BlockDetector {
     /// Creates a detector. `slowest_step` is the longest time between two points when neither side
     /// could be blocked.
     pub(super) fn new(options: &Options, slowest_step: Duration) -> Self {
-        // With a callback, the verdict must not depend on the machine's speed.
+        // With a callback there is no default timeout, so that the verdict does not depend on the
+        // machine's speed.
         let default = if options.can_ask { None } else { Some(DEFAULT_BLOCKED_AFTER) };
         let blocked_after = options.blocked_after.or(default);
 
@@ -72,7 +81,8 @@ impl BlockDetector {
         }
     }
 
-    /// Returns how to find out more, or `None` if the running side is blocked.
+    /// Returns the driver's next action, which is to ask the callback or to wait. Returns `None` if
+    /// the running side is blocked.
     pub(super) fn investigate(&mut self, now: Duration) -> Option<Action> {
         self.count_last_wait(now);
 

@@ -1,4 +1,8 @@
-//! Goes through the schedules, and makes sure that they have tested something.
+//! Runs the pause test once for each schedule, and checks that the runs have tested something.
+//!
+//! The test has two *sides*: the first loses its lease while it is paused, and the rival acquires
+//! the lock next. A *point* is a place at which a side can be paused. A *schedule* picks one point
+//! of each side, and a *run* executes both sides once.
 
 use alloc::{format, string::String};
 use core::time::Duration;
@@ -16,7 +20,8 @@ use super::{
 const DEFAULT_MAX_SCHEDULES: u32 = 10_000;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// How long both sides must wait for a lock. By then, any grant that was on its way has arrived.
+/// How long both sides must wait for a lock before that counts as a deadlock. By then, any grant
+/// that was on its way has arrived.
 const DEADLOCK_AFTER: Duration = Duration::from_secs(5);
 
 /// The state of one test.
@@ -28,14 +33,17 @@ pub struct Exploration {
     is_run_checked: bool,
     /// The first failure in this run. It is reported once both sides have ended their transactions.
     failure: Option<Failure>,
-    /// The first side of the latest run that was to have no pause.
+    /// What the first side did in the latest run without a pause. Later runs are compared with it.
     unpaused: Party,
     slowest_step: Duration,
     deadlocked_since: Option<Duration>,
-    /// Whether the rival has reached its pause in either run of the current pair.
+    /// Whether the rival has reached its pause in either run for the current points. Those runs
+    /// differ in whether the first side learns of its loss.
     rival_has_more_points: bool,
     has_rival_succeeded: bool,
+    /// How many schedules have run.
     schedules: u32,
+    /// In how many of them one side had to wait for the other.
     blocked: u32,
 }
 

@@ -1,4 +1,7 @@
-//! Why an exploration fails, and how that is explained.
+//! The ways in which the pause test fails, and the messages that explain them.
+//!
+//! Messages call the function that is paused and loses its lease A, or "the work". They call the
+//! function that acquires the lock next B, or "the rival". Each of the two is a *side*.
 
 use alloc::{
     format,
@@ -11,6 +14,7 @@ use super::{Action, Ending, Options, Side, run::Run, schedule::Plan, timeline::p
 const LOSS_IS_NO_ROLLBACK: &str = "A lost lease does not mean that nothing was written: a holder can \
      commit first and learn of its loss afterwards. The check must allow for both.";
 
+/// Why the test failed. `summary` has the message of each variant.
 #[derive(Debug)]
 pub(super) enum Failure {
     Check(String),
@@ -49,6 +53,7 @@ impl Failure {
         Action::Fail { message: message.trim_end().into(), replay }
     }
 
+    /// Returns whether replaying the run's schedule alone can repeat this failure.
     const fn belongs_to_schedule(&self) -> bool {
         matches!(
             self,
@@ -134,6 +139,7 @@ impl Failure {
     }
 }
 
+/// Describes where the run was paused, as the end of a sentence.
 fn situation(run: &Run) -> String {
     match run.plan {
         Plan::Paused(schedule) if run.has_paused_first => {

@@ -1,7 +1,12 @@
-//! The rules of a test that runs the user's code under every pause, for all languages.
+//! The rules of the test that pauses the user's code at every possible place, for all languages.
+//!
+//! The test has two *sides*, which are functions of the user's: the first loses its lease while it
+//! is paused, and the rival then acquires the lock. A *point* is a place at which a side can be
+//! paused, and a *schedule* picks one point of each side.
 //!
 //! An [`Exploration`] decides which side runs, when the lease expires, and what the verdict is. Its
-//! driver runs the two sides on a memory store, reports what they do, and carries out each [`Action`].
+//! driver runs the two sides on a memory store, reports what they do, and carries out each
+//! [`Action`].
 #![allow(
     clippy::exhaustive_enums,
     clippy::exhaustive_structs,
@@ -28,7 +33,7 @@ pub use self::exploration::Exploration;
 pub enum Side {
     /// The function that is paused and loses its lease, which messages call A.
     First,
-    /// The function that takes the lock over, which messages call B.
+    /// The function that acquires the lock after that lease has expired, which messages call B.
     Rival,
 }
 
@@ -51,9 +56,9 @@ impl Side {
 /// The user's options, and what the driver can do.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The one schedule to run, as a failure has named it.
+    /// The only schedule to run, in the form in which a failure's message gives it.
     pub replay: Option<String>,
-    /// The most schedules.
+    /// The maximum number of schedules to run.
     pub max_schedules: Option<u32>,
     /// The longest time for all schedules together.
     pub timeout: Option<Duration>,
@@ -61,7 +66,8 @@ pub struct Options {
     pub blocked_after: Option<Duration>,
     /// Whether the driver can answer [`Action::AskIfBlocked`].
     pub can_ask: bool,
-    /// Whether equal runs may differ in their number of points, as wake-ups by a socket do.
+    /// Whether two otherwise equal runs may pass different numbers of points, as they can when
+    /// wake-ups arrive through a socket.
     pub points_may_vary: bool,
     /// Whether messages spell options as JavaScript does.
     pub is_camel_case: bool,

@@ -1,4 +1,6 @@
-//! What is known about one side during one run.
+//! What the pause test knows about one of its two functions (a *side*) during one run.
+//!
+//! A *point* is a labelled place in the side's code at which the test can pause it.
 
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 
@@ -6,9 +8,10 @@ use tenure_core::Role;
 
 use super::{Ending, Grant};
 
-/// What the label of a point at a write contains, in lower case.
+/// A point counts as a write if its label, in lower case, contains one of these words.
 const WRITES: [&str; 4] = ["insert", "update", "delete", "write"];
 
+/// The progress of one side in the current run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Party {
     pub(super) has_started: bool,
@@ -23,7 +26,8 @@ pub(super) struct Party {
     pub(super) is_paused: bool,
     /// Whether the store's latest answer to it was that a lock is held.
     pub(super) waits_for_lock: bool,
-    /// What it has not released. An expired grant stays, because its token is still in use.
+    /// The grants that it has not released. An expired grant stays in the list, because the side
+    /// still uses its token.
     pub(super) grants: Vec<Grant>,
     /// Every name that it has been granted.
     pub(super) names: Vec<Vec<u8>>,
@@ -56,8 +60,10 @@ impl Party {
         self.last_label = label;
     }
 
-    /// Returns whether it has left out work that `earlier` did. A cache only saves reads, and does
-    /// not change how a function ends.
+    /// Returns whether this run has left out work that the `earlier` run did.
+    ///
+    /// Fewer points alone do not show that, because a cache may have saved reads. A cache does not
+    /// save writes, or change the point at which the function ends.
     pub(super) fn has_done_less_than(&self, earlier: &Self) -> bool {
         let has_fewer_writes = self.points_at_writes < earlier.points_at_writes;
         let ends_elsewhere = self.last_label != earlier.last_label;

@@ -1,7 +1,10 @@
-//! One run of the two sides.
+//! One run of the pause test's two functions, which are called *sides*.
 //!
-//! Only the running side passes its points, and the other one stops at its next. So the order of
-//! their steps depends on the schedule, and not on the machine's speed.
+//! The first side loses its lease while it is paused, and the rival acquires the lock next. A
+//! *point* is a place at which a side can be paused, and a *schedule* picks one for each side.
+//!
+//! Only the running side passes its points. The other side stops at the next point that it reaches.
+//! The order of their steps therefore depends on the schedule, and not on the machine's speed.
 
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use core::time::Duration;
@@ -24,7 +27,7 @@ pub(super) struct Run {
     pub(super) detector: BlockDetector,
     /// The side that may pass its points.
     pub(super) running_side: Side,
-    /// What the first side held at its pause.
+    /// The grants that the first side held when it was paused.
     pub(super) expired: Vec<Grant>,
     pub(super) has_paused_first: bool,
     pub(super) has_paused_rival: bool,

@@ -1,33 +1,40 @@
 //! Where the two sides are paused, and the order in which schedules are tried.
+//!
+//! A *side* is one of the two functions under test: the *first* side takes the lock and loses it,
+//! and the *rival* acquires it next. A *point* is a place in a side's code at which the test can
+//! pause it. A *schedule* picks one point of each side.
 
 use core::fmt;
 
 /// What one run does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Only the first side runs. It fills caches, so that later runs send equal statements.
+    /// Only the first side runs. It fills the application's caches, so that later runs all send the
+    /// same statements.
     WarmUp,
     /// The rival runs after the first side has ended.
     InSequence,
+    /// The two sides are paused at the points that the schedule picks.
     Paused(Schedule),
 }
 
-/// Points are counted from 1, for each side.
+/// The points at which one run pauses the two sides. Each side's points are counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Schedule {
-    /// The first side's point at which its lease expires.
+    /// The point at which the first side is paused. Its lease then expires, and the rival starts.
     pub(super) pause: u32,
-    /// The rival's point at which the first side resumes.
+    /// The point at which the rival is paused. The first side then resumes.
     pub(super) rival_pause: u32,
     /// Whether the first side learns of its loss when it resumes.
     pub(super) is_aware: bool,
 }
 
 impl Schedule {
-    /// The unaware holder comes first, because its failure is easier to follow.
+    /// The schedule that is tried first. Each pair of points is tried unaware and then aware,
+    /// because the failure of a holder that is unaware of its loss is easier to follow.
     pub(super) const FIRST: Self = Self { pause: 1, rival_pause: 1, is_aware: false };
 
-    /// Reads what `Display` writes.
+    /// Parses the form that `Display` writes, such as `3.2.unaware`.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let point = |digits: &str| digits.parse().ok().filter(|number| *number > 0);
 

@@ -1,4 +1,5 @@
-//! The steps of one run, for a failure's message.
+//! The list of what the two functions under test (the *sides*) did in one run. A failure's message
+//! shows it.
 
 use alloc::{
     format,
@@ -12,7 +13,7 @@ use super::{Grant, Side};
 /// Longer labels and errors are cut, so that each step stays on one line.
 const MAX_TEXT_CHARS: usize = 110;
 
-/// Only a function that never ends has more steps than this, and the latest say enough.
+/// Only a function that never ends has more steps than this. Its latest steps are then shown.
 const MAX_STEPS_SHOWN: usize = 300;
 
 #[derive(Debug, Default)]
@@ -26,7 +27,8 @@ struct Step {
 }
 
 impl Timeline {
-    /// `text` follows the side's letter.
+    /// Adds a step of `side`, which holds `grants`. `text` is shown after the side's letter, A or
+    /// B.
     pub(super) fn add(&mut self, side: Side, grants: &[Grant], text: String) {
         let numbers: Vec<_> = grants.iter().map(|grant| grant.token.to_string()).collect();
         let tokens = match numbers.as_slice() {

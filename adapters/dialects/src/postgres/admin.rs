@@ -3,7 +3,8 @@
 use super::routing::on_primary;
 use crate::sql::{AdminStatements, HolderTexts};
 
-/// `$pruned` is the condition under which the lock of the row `holder` has left nothing else behind.
+/// Builds the statements on `tenure_v1_holder` for the locks of one `$kind`. `$pruned` is an SQL
+/// condition on the row `holder`: that its lock no longer exists, so the row can be deleted.
 #[rustfmt::skip]
 macro_rules! holders {
     ($kind:literal, $pruned:literal) => {

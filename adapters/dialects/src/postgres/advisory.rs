@@ -4,8 +4,10 @@
 //! [pinned](super::settings::Settings::pinned) to its backend. Advisory locks are reentrant, so
 //! never request a lock on a session that holds, or may hold, a lock of the same [`family`].
 //!
-//! A holder publishes its token by taking a second, shared lock. That lock's number consists of the
-//! family's 24 bits and the token's lower 40 bits.
+//! To *draw* a token is to take the next value of a sequence, of which a block is reserved on disk
+//! in advance. A holder *publishes* its token by taking a second, shared lock, which other sessions
+//! can see. That lock's number consists of the token's lower 40 bits and the first lock's *family*,
+//! which is the upper 24 bits of its number.
 //!
 //! A session that has had an [unreplicated commit](super::replication) must grant no more locks. It
 //! would draw tokens from a block that the standby may not know.
@@ -43,8 +45,8 @@ pub const LEARN_RESERVE: &str = include_str!("advisory_learn_reserve.sql");
 /// fixes that order, and is faster on the server than a subquery.
 ///
 /// The statement does not wait for the disk, because [`NEXT_TOKEN`] already did for the whole block
-/// of tokens that it reserved. Only one draw in 32 writes anything. The others skip turning off
-/// `synchronous_commit`, which is slow.
+/// of tokens that it reserved. Only one draw in 32 writes anything, so only that one turns off
+/// `synchronous_commit`, which is slow to do.
 macro_rules! draw {
     ($(where $condition:literal,)? first $first:literal) => {
         on_primary!("SELECT CASE ", $first, "\n", include_str!("advisory_draw.sql"), $("WHERE ", $condition)?)
@@ -61,6 +63,7 @@ const TRY_LOCK: &str = draw!(
     where "pg_try_advisory_lock($1::bigint)",
     first "WHEN $3::bigint <> 0 AND set_config('lock_timeout', $3::bigint::text, true) IS NULL THEN NULL"
 );
+/// Stores the lock's number and the timeout in session settings, for [`WAIT`] to read.
 const WANT: &str = on_primary!(
     "SELECT set_config('tenure.wanted', $1::bigint::text, false), \
                     set_config('tenure.wait', $2::bigint::text, false)"

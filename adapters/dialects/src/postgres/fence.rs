@@ -53,8 +53,8 @@ pub fn admit(
     install(resource, token, timeout)
 }
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
-/// the first read. It waits like [`install`].
+/// Starts installing a reader's token, so that the fence refuses earlier writers (S37). Commit it
+/// before the first read. It waits like [`install`].
 #[must_use]
 pub fn install_read(
     resource: &[u8],
@@ -87,6 +87,7 @@ pub type Verdict = Result<(), StaleToken>;
 pub struct FenceCheck {
     key: Key,
     token: Token,
+    /// Whether the token was refused, so that the fence's higher token is now being read.
     refused: bool,
 }
 
@@ -96,7 +97,8 @@ impl<'a> Conversation<'a> for FenceCheck {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, Verdict> {
         match answer {
             Answer::Error(code) => Step::Done(Err(DialectError::Answered(read(code)))),
-            // No row means that the token was refused. Read the higher one, for the error.
+            // No row means that the token was refused. Read the higher one, for the error. The call
+            // of `random()` keeps a proxy from answering from its cache.
             Answer::Done { .. } if !self.refused => {
                 self.refused = true;
                 Step::Send(Statement::new(
@@ -116,6 +118,8 @@ impl<'a> Conversation<'a> for FenceCheck {
 }
 
 impl FenceCheck {
+    /// Returns the verdict for the fence's token `seen`, or `None` if that contradicts the first
+    /// statement's result.
     fn verdict(&self, seen: Token) -> Option<Verdict> {
         match (self.refused, Fence::restored(seen).install(self.token)) {
             (false, Ok(())) if seen == self.token => Some(Ok(())),

@@ -1,9 +1,11 @@
 use crate::compact::compact;
 
 /// Creates the tables and functions in the first schema of the search path. Send it as one simple
-/// query, so that it runs in one transaction. It omits the sequence `tenure_v1_token` if another
-/// schema's is in use, and adds what the tables of an earlier release lack. If Supabase's role `anon`
-/// exists, it gets no rights on the new tables and sequence, unless it owns them.
+/// query, so that it runs in one transaction.
+///
+/// It adds any columns that the tables of an earlier release lack. It omits the sequence
+/// `tenure_v1_token` if the one in another schema is in use. If Supabase's role `anon` exists, that
+/// role gets no privileges on the new tables and sequence, unless it owns them.
 pub const SCHEMA: &str = compact!(concat!(
     include_str!("schema.sql"),
     "\n",

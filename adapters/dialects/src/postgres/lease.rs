@@ -16,6 +16,7 @@ pub use self::{Inspect as Look, Observation as Sight};
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 
+/// `acquire.sql` expects a CTE `reserved`. It is empty here, so reservations are ignored.
 const ACQUIRE: &str =
     compact!(concat!("WITH reserved AS (SELECT WHERE false),\n", include_str!("acquire.sql")));
 pub(super) const RENEW: &str = include_str!("renew.sql");
@@ -44,7 +45,8 @@ pub fn inspect(lock: &[u8]) -> (Inspect, Step<'static, Observation>) {
     (Inspect(read), step)
 }
 
-/// Like [`inspect`], but `lock` counts as free unless `nonce` holds it, and a standby fails.
+/// Like [`inspect`], but `lock` counts as free unless `nonce` holds it. On a standby the statement
+/// fails.
 #[must_use]
 pub fn inspect_own(lock: &[u8], nonce: Nonce) -> (Inspect, Step<'static, Observation>) {
     let step = match Key::checked(lock) {

@@ -12,9 +12,9 @@
 //! | `tenure_v1_leader` | election: the leader's value |
 //! | `tenure_v1_holder` | grant whose holder has [identified](admin) itself |
 //!
-//! The row of `tenure_v1_lease` whose key is 32 zero bytes is the floor that [`prune`] keeps: its
-//! token is the first token of a name that has no row. A row named `tenure:next` is a long waiter's
-//! reservation of the next grant.
+//! The row of `tenure_v1_lease` whose key is 32 zero bytes is the *floor*, which [`prune`]
+//! maintains. Its token is the first token of any name that has no row. A row named `tenure:next`
+//! is a long waiter's reservation of the next grant.
 //!
 //! Advisory locks draw their tokens from the sequence `tenure_v1_token`. The single-row tables
 //! `tenure_v1_reserve` and `tenure_v1_intact` keep these tokens from repeating after a crash. The

@@ -1,6 +1,6 @@
 //! A semaphore's permit in one statement: a slot, and a [shared](super::shared) lease of the name.
 //!
-//! A release notifies [`CHANNEL`](super::CHANNEL) like that of the slot alone.
+//! A release notifies [`CHANNEL`](super::CHANNEL) just as a release of the slot's own lock would.
 
 use core::time::Duration;
 
@@ -23,7 +23,8 @@ const ACQUIRE: &str = compact!(include_str!("permit_acquire.sql"));
 const RENEW: &str = compact!(include_str!("permit_renew.sql"));
 const RELEASE: &str = compact!(include_str!("permit_release.sql"));
 
-/// The length of `~turnstile`, `~queue~128` and `~slot~127` is at most this.
+/// The longest suffix that is added to a semaphore's name to name its other locks, such as
+/// `~turnstile`, `~queue~128` or `~slot~127`.
 const SUFFIX_LEN: usize = 10;
 
 /// The first cell of an acquire's row if the permit is not available.
@@ -76,6 +77,8 @@ impl<'a> Conversation<'a> for Permit {
 }
 
 impl Permit {
+    /// Parses an acquire's row. Returns `None` if it is malformed, and `Some(None)` if the acquire
+    /// must be repeated.
     fn acquired(&self, cells: &[Cell<'_>]) -> Option<Option<PermitReply>> {
         let &[outcome, shared_token, number, slot_token, left] = cells else { return None };
         Some(match outcome.integer()? {
@@ -118,6 +121,7 @@ fn statement(
         let ttl = micros(term)?.into();
         Ok(Statement::new(RENEW, [lock, nonce, ttl, timeout, number(first), slot_nonce]))
     } else if let RequestKind::Release { .. } = kind {
+        // Release the one known slot, or else whichever slot has the nonce.
         let [low, high] = if count == 1 { [first; 2] } else { [0, limit.saturating_sub(1)] };
         Ok(Statement::new(RELEASE, [lock, nonce, timeout, number(low), number(high), slot_nonce]))
     } else {

@@ -1,7 +1,10 @@
 //! Removes the rows of free locks, 5,000 names at a time.
 //!
-//! A lease without a row starts at the floor, so a row may be removed once every acquire sees a
-//! floor above its token. Each page takes three statements, which must be committed separately:
+//! The *floor* is a table-wide minimum for new tokens, which is stored in a row of its own. A lock
+//! that has no row gets the floor as its first token. A lock's row may therefore be removed once
+//! every acquire sees a floor above the row's token.
+//!
+//! A *page* is one batch of names. Each takes three statements, which must be committed separately:
 //!
 //! 1. Raise the floor above the tokens of the page's free leases.
 //! 2. Wait, for up to 3 s, for the statements that may have read the old floor. One of them could
@@ -51,6 +54,7 @@ pub struct Prune {
     sent: Sent,
 }
 
+/// The statement whose answer is awaited. `last` is the page's last key.
 #[derive(Clone, Copy, Debug)]
 enum Sent {
     RaiseFloor,
@@ -78,6 +82,7 @@ impl Prune {
             (Sent::RaiseFloor | Sent::DeleteAdvisory, Answer::Done { .. }) => done(0, None),
             (Sent::RaiseFloor, Answer::Row([last, floor])) => {
                 let last = Key::from_hex(last.text()?)?;
+                // The floor is null if the page has no free lease, so there is nothing to delete.
                 let Some(floor) = floor.integer() else { return done(0, Some(last)) };
                 self.sent = Sent::Wait { last, floor };
                 Some(Step::Send(Statement::new(WAIT, [])))
@@ -98,7 +103,8 @@ impl Prune {
     }
 }
 
-/// The first page starts after the floor's own row.
+/// Returns the key after which a page starts. For the first page that is the key of the floor's own
+/// row, which is all zeros.
 fn start(after: Option<Key>) -> Param<'static> {
     after.map_or(Param::Bytes(&[0; 32]), Param::Key)
 }

@@ -66,7 +66,7 @@ impl<'a, K: FnMut(Option<Reply>)> Conversation<'a> for RenewMany<'_, K> {
     }
 }
 
-/// Returns the digit of each of `count` requests.
+/// Returns the server's result for a batch of `count` requests, which has one digit for each.
 pub(super) fn digits(answer: Answer<'_>, count: usize) -> Result<&[u8], DialectError> {
     match answer {
         Answer::Error(code) => Err(DialectError::Answered(read(code))),
@@ -88,6 +88,7 @@ pub(super) const fn outcome(digit: u8, success: Reply) -> Option<Reply> {
     }
 }
 
+/// Returns the TTL of an encoded renewal, which is its last eight bytes.
 fn term(renewal: &Renewal) -> Duration {
     let [.., a, b, c, d, e, f, g, h] = *renewal;
     Duration::from_micros(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
@@ -122,6 +123,7 @@ mod tests {
 
     #[test]
     fn each_lease_has_its_own_answer() {
+        // Each digit is one lease's result: 0 for skipped, 1 for renewed, and 2 for gone.
         let renewed = Reply::Renewed { term: Duration::from_secs(30) };
         assert_eq!(results(Answer::Row(&[Cell::Text(b"10")])), Ok([Some(renewed), None].into()));
         assert_eq!(

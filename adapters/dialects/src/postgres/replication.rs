@@ -11,8 +11,8 @@
 use super::error_codes::UNREPLICATED;
 use crate::sql::ErrorReply;
 
-/// Raises a harmless notice, whatever `client_min_messages` is. If that arrives with its routine,
-/// no pooler or client library drops notices; see
+/// Raises a harmless notice, whatever `client_min_messages` is. If the notice arrives with its
+/// routine field, then no pooler or client library drops notices; see
 /// [`Settings::sees_notices`](super::settings::Settings::sees_notices).
 pub const PROBE: &str = "DO $$ BEGIN RAISE INFO 'tenure: checking that notices arrive'; END $$";
 

@@ -1,4 +1,5 @@
-//! Acquires that respect and make reservations. [`Seniority`] has the rules.
+//! Acquires that respect and make reservations, which are long waiters' claims to the next grant. A
+//! waiter's [`Seniority`] is its ID and how long it has waited, and that type has the rules.
 //!
 //! A reservation is a row of `tenure_v1_lease`, because every client may write to that table.
 //!
@@ -29,8 +30,9 @@ use crate::{
 /// The statements for a driver that prepares them in advance, beside those of leases and batches.
 pub const STATEMENTS: &[&str] = &[ACQUIRE_UNLESS_RESERVED];
 
-/// Serves a caller that has not waited long, and so every uncontended lock. It is cheaper than the
-/// statement of a batch, which is the only one that reserves.
+/// The acquire of a caller that has not waited long, which includes every uncontended acquire. It
+/// respects reservations but makes none. Only the statement for batches makes them, and it is more
+/// expensive.
 const ACQUIRE_UNLESS_RESERVED: &str =
     compact!(concat!("WITH ", include_str!("reservation_check.sql"), include_str!("acquire.sql")));
 const CANCEL: &str = compact!(include_str!("reservation_cancel.sql"));
@@ -85,7 +87,7 @@ pub fn start<'a>(
     }
 }
 
-/// A cancellation is answered like a release.
+/// Starts cancelling the waiter's reservation. Its reply is read like that of a release.
 fn cancel(
     lock: &[u8],
     nonce: Nonce,

@@ -23,7 +23,8 @@ pub use self::SettingsIssue as Concern;
 /// Returns one row for [`Settings::read`]. It has no parameters and needs no privileges.
 pub const QUERY: &str = compact!(include_str!("settings.sql"));
 
-/// The columns of [`QUERY`] that are null unless their role can change Tenure's tables.
+/// The positions of two columns of [`QUERY`], one for each of Supabase's roles `anon` and
+/// `authenticated`. Each is null unless that role can change Tenure's tables.
 const ANON_REMEDY: usize = 14;
 const AUTHENTICATED_REMEDY: usize = 15;
 
@@ -39,19 +40,23 @@ pub struct Settings {
     sees_notices: bool,
 }
 
+/// The facts in the row of [`QUERY`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Server {
     standby: bool,
     major: i64,
     fsync: bool,
     full_page_writes: bool,
+    /// Whether `synchronous_commit` is off.
     commit_off: bool,
     commit_skips_standby: bool,
     synchronous_standbys: bool,
     standbys: bool,
     read_committed: bool,
     unlogged: bool,
+    /// Whether `tenure_v1_intact` is a logged table. It must be unlogged to reveal a crash.
     intact_logged: bool,
+    /// How many token sequences the database has.
     counters: i64,
     own_counter: bool,
     waits_for_absent_standby: bool,

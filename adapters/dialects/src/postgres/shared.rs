@@ -15,8 +15,9 @@ use crate::sql::{Key, Statement, Step};
 
 /// Selects `$columns` of a call of the function.
 ///
-/// The function that earlier releases created has backslashes in a string, which the server parses at
-/// the first call. An argument is evaluated before that, also behind a pooler.
+/// The function that earlier releases created has backslashes in a string, so it needs
+/// `standard_conforming_strings` when the server parses it, at the first call. The setting is
+/// changed inside an argument, because that is evaluated first and works behind a pooler too.
 macro_rules! share {
     ($columns:literal, $request:literal, $arguments:literal) => {
         on_primary!(

@@ -107,7 +107,9 @@ mod tests {
     use super::*;
     use crate::{sql::Cell, ticket::tests::GRANT};
 
-    /// Extends by 10 s, and answers each statement with the next row, or with none if it is empty.
+    /// Extends `GRANT`, whose token is 34, by 10 s, and answers each statement with the next row,
+    /// or with none if it is empty. The renewal's row is `[1]`. The read's row has the token, the
+    /// remaining µs and whether the lock is shared.
     fn outcome(rows: &[&[i64]]) -> Option<Duration> {
         let (mut extend, mut step) = extend(b"a", &GRANT, Duration::from_secs(10), Duration::ZERO);
         for row in rows {

@@ -83,6 +83,7 @@ mod tests {
     #[test]
     fn age_is_the_reported_age_minus_a_minute() {
         let date = "date: Sun, 20 Dec 2026 08:01:40 GMT";
+        // The first record is 100 s older than the response. The last column is the age in seconds.
         for (service, headers, body, age) in [
             (Service::Cosmos, date, r#"{"_ts":1797753600}"#, 40),
             (Service::AzureTable, date, r#"{"Timestamp":"2026-12-20T08:00:00.12Z"}"#, 40),

@@ -1,3 +1,5 @@
+//! Executes one lock request as a series of reads and conditional writes of the lock's record.
+
 use core::time::Duration;
 
 use tenure_core::{Detached, Failure, Instant, Nonce, Promise, Reply, RequestKind, Token};

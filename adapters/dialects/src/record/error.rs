@@ -38,6 +38,8 @@ impl DialectError {
     /// Classifies an unexpected status. `headers` has one header on each line.
     #[must_use]
     pub fn of(status: u16, headers: &str) -> Self {
+        // Cosmos DB's substatus 3 is "write forbidden", 1008 is "account not found" in this region,
+        // and 1002 is "read session not available".
         match (status, header(headers, "x-ms-substatus")) {
             (403, Some("3" | "1008")) => Self::Moving,
             (401 | 403, _) => Self::Denied,

@@ -49,8 +49,9 @@ impl FenceCheck {
     /// Handles the response. If another client wrote first, the record is read again.
     ///
     /// The record is replaced even if it has this token already: a read may be stale, and only a
-    /// conditional write proves that it was not. So is a record that rejects [`Token::MIN`],
-    /// because that is how a [period's record](tenure_core::PeriodCheck) is read.
+    /// conditional write proves that it was not. A record that rejects [`Token::MIN`] is written
+    /// back unchanged for the same reason, because a [period's record](tenure_core::PeriodCheck) is
+    /// read by offering that token.
     #[must_use]
     pub fn next(&mut self, answer: Answer) -> Step<Verdict> {
         let raised = Record { token: Some(self.token), holder: None };

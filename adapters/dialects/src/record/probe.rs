@@ -1,4 +1,5 @@
-//! Checks that a store enforces the conditions of writes. Some accept them and ignore them.
+//! Checks that a store enforces the conditions of writes. Some stores accept a condition and ignore
+//! it.
 //!
 //! All clients share one scratch record, [`Id::of_probe`](super::Id::of_probe), so the probe needs
 //! no permission to delete. It takes four requests, of which one writes: it reads the record,
@@ -24,10 +25,11 @@ pub enum Flaw {
     RejectsVersion,
 }
 
-/// How often the current version must be refused. Two concurrent writes may both fail.
+/// How often the store must refuse to replace the current version before it fails the probe. Once
+/// is not enough, because two concurrent writes may both fail.
 const MAX_REJECTIONS: u8 = 3;
 
-/// After this many writes by other clients the store passes, because it accepts theirs.
+/// The store passes once other clients have won this many races, because it accepts their writes.
 const MAX_RACES: u8 = 8;
 
 /// The result of a probe.
@@ -47,10 +49,13 @@ enum Stage {
     Creating,
     /// Another client created the record first.
     Rereading,
+    /// Creating the record although it exists, which must fail.
     CreatingAgain(Version),
+    /// Replacing the current version, which must succeed.
     Replacing(Version),
     /// The replacement of this version was refused.
     Comparing(Version),
+    /// Replacing the version that is now outdated, which must fail.
     ReplacingAgain,
 }
 

@@ -1,3 +1,5 @@
+//! A lock's record, and a client's cached copy of it.
+
 use core::time::Duration;
 
 use tenure_core::{Drift, Instant, Nonce, Token};
@@ -91,6 +93,7 @@ impl Seen {
         self.remaining(now)?.checked_sub(allowance).filter(|left| !left.is_zero())
     }
 
+    /// Returns whether the record names `nonce` as its holder.
     pub(super) fn is_of(&self, nonce: Nonce) -> bool {
         self.record.holder.is_some_and(|holder| holder.nonce == nonce)
     }

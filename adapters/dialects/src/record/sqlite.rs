@@ -111,6 +111,8 @@ mod tests {
 
     #[test]
     fn setting_the_time_of_day_does_not_age_a_row() {
+        // Each case is the ms elapsed by the time of day, the uptimes then and now, and the age in
+        // ms.
         for (elapsed, uptimes, millis) in [
             (5_000, Some([1_000, 6_000]), 4_980),
             (3_600_000, Some([1_000, 6_000]), 4_980),

@@ -53,6 +53,7 @@ pub fn break_lock(lock: &[u8], token: Token) -> (Conversation<'_, Break>, Step<'
 /// `SET NX` client cannot be told from other data.
 #[must_use]
 pub fn is_lock(head: &[u8]) -> bool {
+    // An exclusive lock is `NONCE:TOKEN`, or `NONCE:-` on a quorum. A nonce has 32 digits.
     let is_exclusive = head.split_at_checked(32).is_some_and(|(nonce, rest)| {
         let is_token = |word: &[u8]| word == b"-" || number(word).and_then(Token::new).is_some();
         Nonce::from_hex(nonce).is_some() && rest.strip_prefix(b":").is_some_and(is_token)
@@ -88,7 +89,7 @@ pub struct Status<'v> {
 pub struct Grant<'v> {
     /// The holder's nonce, or `None` if it does not use Tenure.
     pub nonce: Option<Nonce>,
-    /// Its token. On the node of a quorum, only a record tells it.
+    /// The grant's token. On a node of a quorum it is known only if the holder has recorded it.
     pub token: Option<Token>,
     /// The remaining TTL, or `None` if the key does not expire.
     pub remaining: Option<Duration>,
@@ -118,7 +119,7 @@ impl<'v> Status<'v> {
         self.shared
     }
 
-    /// Returns whether a writer in the fair [`queue`] holds off new readers.
+    /// Returns whether a writer in the fair [`queue`] keeps new readers out.
     #[must_use]
     pub const fn has_waiting_writer(&self) -> bool {
         self.waiting

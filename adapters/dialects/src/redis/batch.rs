@@ -1,7 +1,8 @@
 //! Batched acquires and releases on a single server: one script, with a separate result for each.
 //!
-//! Send it only on a connection that [has shown one](super::settings::Settings::is_single_server).
-//! Behind a proxy it would run on the counter's shard, and grant locks that are held on another.
+//! Send a batch only to [a single server](super::settings::Settings::is_single_server). Behind a
+//! sharding proxy, the script would run on the shard of the token counter, and grant locks that are
+//! held on another shard.
 
 use tenure_core::{RequestKind, Seniority};
 
@@ -31,6 +32,7 @@ pub fn write<'a>(
     mut arg: impl FnMut(&[Arg<'_>]),
 ) {
     let prefix = Arg::borrowed(namespace.prefix());
+    // The script and its keys: the counter, and one key for each lock.
     arg(&["EVALSHA".into()]);
     arg(&[Script::BATCH.sha1.into()]);
     arg(&[Arg::number(requests.len().saturating_add(1) as u64)]);
@@ -38,6 +40,8 @@ pub fn write<'a>(
     for (lock, _) in requests.clone() {
         arg(&namespace.key_of(lock));
     }
+
+    // Its arguments: the channel, the kind of tokens, and a nonce and a TTL for each request.
     arg(&[prefix, CHANNEL.into()]);
     arg(&[if namespace.has_clock_tokens() { "clock" } else { "counter" }.into()]);
     for (_, request) in requests {
@@ -74,7 +78,8 @@ pub enum Outcome<'v> {
 pub fn read(answer: Answer<'_>, count: usize) -> Outcome<'_> {
     match answer {
         Answer::Text(text) if replies(text).count() == count => Outcome::Ran(text),
-        // An error that a running script raised names it.
+        // An error that contains `user_script` came from the running script, which may have
+        // written.
         Answer::Error(line) if position(b"user_script", line).is_none() => {
             match ErrorReply::read(line).code() {
                 "NOSCRIPT" => Outcome::NotLoaded,
@@ -94,6 +99,7 @@ pub fn replies(text: &[u8]) -> impl Iterator<Item = Option<Answer<'_>>> {
     text.split(|byte| *byte == b',').map(|reply| (!reply.is_empty()).then_some(Answer::Text(reply)))
 }
 
+/// Returns the TTL argument of an acquire, or 0 for a release. Any other request gives `None`.
 fn ttl(request: RequestKind) -> Option<Arg<'static>> {
     if let RequestKind::Acquire { term, .. } = request {
         return time_to_live(term).ok();

@@ -8,8 +8,9 @@
 //! A new holder calls [`install`] before its first read, and then writes with [`write`](write()).
 //! For other writes, start your own script with the check from [`Script::WRITE`].
 //!
-//! A reader calls [`install_read`] once, and then reads with [`read`]. Readers keep a note in a
-//! second key, which is [`note_prefix`] followed by the resource.
+//! A reader calls [`install_read`] once, and then reads with [`read`]. Readers also use a second
+//! key, the *note*, which records the token of the last writer before them. That key is
+//! [`note_prefix`] followed by the resource.
 
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 

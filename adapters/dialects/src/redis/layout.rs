@@ -1,3 +1,8 @@
+//! The names of Tenure's keys, and their hash slots in a Redis cluster.
+//!
+//! A script may only use keys of one slot. A key's slot is the CRC16 of its *hash tag*, the text
+//! between braces. To put its own keys in a lock's slot, Tenure computes a tag for that slot.
+
 use super::Arg;
 
 /// The prefix of Tenure's own keys. Lock names must not start with it; see [`is_reserved`].
@@ -90,7 +95,8 @@ struct Flip {
     slot: u16,
 }
 
-/// For each bit of a slot, a flip whose highest changed bit it is. Found by Gaussian elimination.
+/// One flip for each of the 14 bits of a slot. The flip at index `i` changes bit `i` of the slot,
+/// and no higher bit. They are found by Gaussian elimination.
 #[expect(clippy::indexing_slicing, reason = "evaluated at compile time")]
 const FLIPS: [Flip; 14] = {
     let mut flips = [Flip { letters: 0, slot: 0 }; 14];

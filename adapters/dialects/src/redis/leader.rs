@@ -1,8 +1,9 @@
 //! Leader election: the value that a lock's holder publishes to observers.
 //!
-//! The value is stored as `nonce edition value` in a separate key without a TTL. It counts only
-//! while its nonce holds the lock. In a cluster the key must be in the lock's hash slot, as
-//! [`key_prefix`] followed by the lock's name is.
+//! The value is stored as `nonce edition value` in a separate key without a TTL. The *edition*
+//! numbers the values that one leader publishes. A value counts only while its nonce holds the
+//! lock. In a cluster the key must be in the lock's hash slot, as [`key_prefix`] followed by the
+//! lock's name is.
 //!
 //! On the nodes of a [`quorum`](super::quorum) the lock's key has no token, so the value starts
 //! with the token and a space.
@@ -119,6 +120,8 @@ impl<'v> Observation<'v> {
         if text == b"nobody" {
             return Some(None);
         }
+
+        // The reply is `leads` and five fields, of which the last may contain spaces.
         let mut words = text.splitn(6, |&byte| byte == b' ');
         let ("leads", [Some(left), Some(token), Some(nonce), Some(edition), Some(value)]) =
             (keyword(words.next()), [(); 5].map(|()| words.next()))

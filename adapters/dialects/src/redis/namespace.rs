@@ -138,6 +138,7 @@ impl<'p> Namespace<'p> {
     ) -> Option<Command<'a>> {
         let mut applied = command.clone();
         let runs = |sha1| command.runs(sha1);
+        // Each script takes the word `clock` as its last argument, at a position of its own.
         if self.clock_tokens && runs(Script::ACQUIRE.sha1) {
             applied.set_arg(2, Arg::from("clock"));
         } else if self.clock_tokens && runs(Script::QUEUE.sha1) {

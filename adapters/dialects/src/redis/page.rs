@@ -1,4 +1,5 @@
-//! The requests of the [lock endpoint](crate::page). Not a stable API.
+//! The requests that the [lock endpoint](crate::page) sends to Redis for a web page. Not a stable
+//! API.
 //!
 //! `value_key` is the lock's [`leader::key`](super::leader::key). Each reply is a text, which `ask` reads.
 
@@ -8,7 +9,8 @@ use super::conversation::{Ask, Conversation, Step, lock_key, time_to_live};
 use super::{Arg, Command, DialectError, Layout, Namespace, Script, layout::beside};
 use crate::page::Change;
 
-/// Starts checking that a grant holds `lock`. The reply is `done` or `gone`, and a replica fails.
+/// Starts checking that a grant holds `lock`. The reply is `done` or `gone`. A replica replies with
+/// an error.
 #[must_use]
 pub fn holds<A: Ask>(
     lock: &[u8],
@@ -47,6 +49,7 @@ pub fn change<'a, A: Ask>(
     let none = Arg::from("");
     let number = |token: Token| Arg::number(token.get());
     let command = lock_key(lock).and_then(|key| {
+        // Every verb takes the same arguments, of which `first` and `second` depend on the verb.
         let (verb, other_key, nonce, [token, first, second]) = match change {
             Change::Record(nonce, token, record) => {
                 ("record", value, nonce, [number(token), Arg::borrowed(record), none])
@@ -67,6 +70,7 @@ pub fn change<'a, A: Ask>(
     start(command, ask)
 }
 
+/// Returns the prefix of the keys in which holders describe themselves.
 fn records(lock: &[u8]) -> Arg<'static> {
     beside(lock, "holder", ":")
 }

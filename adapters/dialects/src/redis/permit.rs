@@ -119,7 +119,8 @@ impl<'a> Conversation<'a> {
         }
     }
 
-    /// Parses the reply. A grant is a reader's, followed by ` POSITION:TOKEN` of the slot.
+    /// Parses the reply. A grant is the same as a reader's, followed by ` POSITION:TOKEN`: the
+    /// slot's position among those requested, and its token.
     fn read(&self, text: &[u8]) -> Option<PermitReply> {
         let Some(colon) = position(b":", text) else {
             let reply = self.request.kind.read(Answer::Text(text))?;
@@ -138,6 +139,7 @@ impl<'a> Conversation<'a> {
     fn key<'b>(&self, role: Role, mut buffer: &'b mut [u8]) -> Option<&'b [u8]> {
         let mut suffix = Suffix(Arg::from(""));
         write!(suffix, "{role}").ok()?;
+        // A role's lock is named after the semaphore, with a suffix such as `~slot~0`.
         let name = write(&mut buffer, [self.lock, suffix.0.as_bytes(), b""])?;
         if self.namespace.prefix().is_empty() {
             return Some(name);

@@ -1,12 +1,14 @@
-//! Acquires that respect and make reservations. [`Seniority`] has the rules.
+//! Acquires that respect and make reservations, which are long waiters' claims to the next grant. A
+//! waiter's [`Seniority`] is its ID and how long it has waited, and that type has the rules.
 //!
 //! A reservation is the key `__tenure:1:next:KEY`, or in a cluster `__tenure:1:next:{tag}:KEY`, where
 //! `KEY` is the lock's key. Its value is the waiter's ID in 16 hexadecimal digits, a space, and the age
 //! in ms that the waiter will have when the key expires. Its present age is that minus the key's TTL, so
 //! the script needs no clock.
 //!
-//! The script derives the key instead of declaring it, and ignores every error about it. So a user who
-//! may not use the key, or a slot that is migrating, costs only the order.
+//! The script derives the reservation's key instead of declaring it, and ignores every error about
+//! that key. If the user may not access it, or its slot is migrating, the acquire therefore still
+//! works, and only the order of the waiters is lost.
 
 use tenure_core::{Nonce, Reply, RequestKind, Seniority};
 

@@ -28,7 +28,10 @@ pub fn start<'a>(
     }
 }
 
-/// A holder names only the lock's key, so that it is served while a cluster moves the slot.
+/// Returns the script's command, or `None` if `request` is the same for readers as for writers.
+///
+/// A renewal or a release names only the lock's key, so that a cluster serves it even while it
+/// moves the slot.
 fn command<'a>(
     layout: Layout,
     lock: &'a [u8],

@@ -10,7 +10,8 @@ use super::{DialectError, NAME_MAX};
 pub struct Key([u8; 32]);
 
 impl Key {
-    /// The key of a table's floor: the row that holds the first token of a name without a row.
+    /// The key of a table's floor. That row holds the first token of any name that has no row, so
+    /// that tokens keep rising after pruning.
     pub const FLOOR: Self = Self([0; 32]);
 
     /// The highest key.

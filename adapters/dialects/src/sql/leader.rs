@@ -7,7 +7,7 @@ use super::{
 };
 
 /// An operation that publishes a leader's value. It returns `false` if the caller does not hold the
-/// lock, or has published a later edition (S32).
+/// lock, or has already published a later value, so that a late request cannot replace it (S32).
 #[derive(Clone, Copy, Debug)]
 pub struct Proclaim {
     pub(crate) error: fn(ErrorCode) -> ErrorReply,
@@ -19,6 +19,8 @@ impl<'a> Conversation<'a> for Proclaim {
     fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
         Step::Done(match answer {
             Answer::Error(code) => Err(DialectError::Answered((self.error)(code))),
+            // PostgreSQL and SQL Server report success with a row, and MySQL with its last insert
+            // ID.
             Answer::Row([_]) => Ok(true),
             Answer::Row(_) => Err(DialectError::Garbled),
             Answer::Done { last_id, .. } => Ok(last_id != 0),

@@ -1,4 +1,4 @@
-//! Checks that the unit tests of all lease tables share.
+//! Assertions that are shared by the unit tests of every server's lease table.
 
 use core::time::Duration;
 
@@ -7,6 +7,7 @@ use tenure_core::{LeaseConfig, Nonce, Reply, RequestKind};
 use super::{Cell, DialectError, NAME_MAX, Step};
 
 pub(crate) const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
+/// 30 s and 999 ns, so that the tests see the rounding to whole microseconds.
 const TTL: Duration = Duration::from_nanos(30_000_000_999);
 pub(crate) const ACQUIRE_REQUEST: RequestKind =
     RequestKind::Acquire { nonce: NONCE, term: TTL, block: false };
@@ -31,7 +32,8 @@ pub(crate) fn invalid_requests_are_refused(start: impl Fn(&[u8], RequestKind) ->
     assert_eq!(refused(&[b'x'; NAME_MAX + 1], RELEASE_REQUEST), Some(DialectError::NameTooLong));
 }
 
-/// Checks that `row` reads a grant only from cells that state one.
+/// Checks that the parser `row` returns a grant only if `cells` start with 1 and that grant's
+/// token.
 pub(crate) fn grants_only_if_the_row_does(
     cells: &[Cell<'_>],
     row: impl Fn(&[Cell<'_>], RequestKind) -> Result<Reply, DialectError>,

@@ -8,7 +8,8 @@ use super::{
 
 /// A reader's fence check in progress.
 ///
-/// The server answers with the higher of two tokens: the reader's, and the last writer's (S37).
+/// The server answers with the higher of two tokens: the reader's, and the last writer's. The
+/// reader is rejected if the writer's is higher (S37).
 #[derive(Clone, Copy, Debug)]
 pub struct ReadCheck {
     offered: Token,

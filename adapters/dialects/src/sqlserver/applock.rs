@@ -1,8 +1,8 @@
 //! `sp_getapplock` locks, which belong to a session or a transaction.
 //!
-//! The counter's row records the nonce of the attempt that holds the lock, so every request can be
-//! repeated, and an unanswered acquire can be undone. Send all requests of one attempt in one
-//! session.
+//! Each lock has a *counter*, a row that holds its last token. The row also records the nonce of
+//! the attempt that holds the lock, so every request can be repeated, and an unanswered acquire can
+//! be undone. Send all requests of one attempt in one session.
 
 use tenure_core::{Promise, Reply, RequestKind, Token};
 
@@ -122,7 +122,8 @@ pub fn transaction() -> (OneNumber, Step<'static, i64>) {
 pub const TRANSACTION: &str = "SELECT CURRENT_TRANSACTION_ID();";
 
 /// Starts to commit the next token of a lock that a transaction holds. Send it in another session,
-/// outside a transaction. Then confirm with [`transaction`] that the holder's is still open.
+/// outside a transaction. Then confirm with [`transaction`] that the holder's transaction is still
+/// open.
 #[must_use]
 pub fn count(lock: &[u8]) -> (OneNumber, Step<'_, i64>) {
     let step = match Key::checked(lock) {

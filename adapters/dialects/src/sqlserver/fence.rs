@@ -40,8 +40,8 @@ pub fn admit(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
 /// Raises a fence, and selects the highest token seen.
 pub const RAISE: &str = include_str!("fence_raise.sql");
 
-/// Starts installing a reader's token, so that earlier writers are refused (S37). Commit it before
-/// the first read.
+/// Starts installing a reader's token, so that the fence refuses earlier writers (S37). Commit it
+/// before the first read.
 #[must_use]
 pub fn install_read(resource: &[u8], token: ReadToken) -> (ReadCheck, Step<'_, Verdict>) {
     ReadCheck::start(resource, token, read, |key, token| {

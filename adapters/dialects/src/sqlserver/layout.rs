@@ -3,7 +3,8 @@
 pub const SCHEMA: [&str; 3] =
     [include_str!("schema.sql"), include_str!("install.sql"), include_str!("admit.sql")];
 
-/// The batch to send after [`SCHEMA`] if the session stays open. It lets others create the schema.
+/// The batch to send after [`SCHEMA`] if the session stays open. It releases the lock that keeps
+/// other sessions from creating the schema at the same time.
 pub const SCHEMA_END: &str = "\
 IF APPLOCK_MODE(N'public', N'tenure:schema', N'Session') <> N'NoLock'
     EXEC sys.sp_releaseapplock @Resource = N'tenure:schema', @LockOwner = 'Session';

@@ -124,6 +124,7 @@ mod tests {
     fn errors_are_classified() {
         let error = |number| Answer::Error(ErrorCode::number(number));
         let failure = |number| answered(ACQUIRE_REQUEST, error(number)).unwrap_err().failure();
+        // The errors are a lock timeout, a missing table, and a session that is being killed.
         assert_eq!(failure(1222), Failure::Refused { permanent: false, retry_after: None });
         assert_eq!(failure(208), Failure::Refused { permanent: true, retry_after: None });
         assert_eq!(failure(596), Failure::Unknown);

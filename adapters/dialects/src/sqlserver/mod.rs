@@ -70,6 +70,8 @@ mod tests {
     use super::*;
 
     /// Without autocommit, a JDBC connection has `@@TRANCOUNT` 0 until it first touches a table.
+    /// The procedure must therefore also accept `IMPLICIT_TRANSACTIONS`, which is the bit 2 of
+    /// `@@OPTIONS`.
     #[test]
     fn init_replaces_admit_with_one_that_accepts_implicit_transactions() {
         let [.., admit] = SCHEMA;

@@ -1,9 +1,11 @@
 //! Removes the rows of free locks.
 //!
-//! The floor is a row of the pruned table itself, whose key is [`Key::FLOOR`]. Its token is the
-//! first token of a name that has no row; without a floor that is 1. Pruning commits the floor
-//! before it deletes a row below it. An acquire reads the floor only after it has found the name's
-//! row missing, and while it holds a lock that keeps it missing.
+//! The *floor* is a table-wide minimum for new tokens: a name that has no row gets it as its first
+//! token, or 1 if there is no floor. It is a row of the pruned table itself, whose key is
+//! [`Key::FLOOR`].
+//!
+//! Pruning commits the floor before it deletes a row with a lower token. An acquire reads the floor
+//! only after it has found the name's row missing, and while it holds a lock that keeps it missing.
 
 use super::{AppLock, applock::OneNumber, error_codes::read};
 pub use crate::sql::prune::Batch;

@@ -1,4 +1,4 @@
-//! The fields of a ticket, their checksum, and URL-safe Base64 around them.
+//! Encodes and decodes a ticket's fields, with a CRC-32 checksum, as URL-safe Base64.
 
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -9,7 +9,7 @@ const CRC_POLYNOMIAL: u32 = 0xedb8_8320;
 pub(super) struct Encoder<'w> {
     write: &'w mut dyn FnMut(char),
     crc: u32,
-    /// The lowest `count` bits have not been written yet.
+    /// Pending output: its lowest `count` bits have not been written yet.
     bits: u32,
     count: u32,
 }
@@ -43,6 +43,7 @@ impl<'w> Encoder<'w> {
     /// Appends the checksum, and fills the last digit with zeros.
     pub(super) fn finish(mut self) {
         self.bytes(&self.crc.to_le_bytes());
+        // Five zero bits complete a partial digit, and are too few to start a new one.
         self.push(0, 5);
     }
 

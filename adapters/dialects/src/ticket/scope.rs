@@ -2,9 +2,10 @@ use core::fmt::{self, Write as _};
 
 /// The store that a ticket belongs to.
 ///
-/// One server has different addresses on different machines, and a store on the application's own
-/// client may know none. So the address never refuses a ticket, and only explains why its grant was
-/// not found. That is safe, because no other store has a grant with the ticket's nonce.
+/// One server has different addresses on different machines, and a store that uses the
+/// application's own client may not know its address. A different address is therefore no reason to
+/// refuse a ticket, and only explains why its grant was not found. That is safe, because no other
+/// store has a grant with the ticket's nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_structs, reason = "the format fixes the fields")]
 pub struct Scope<'a> {
@@ -38,7 +39,7 @@ impl Scope<'_> {
     }
 }
 
-/// An empty text is unknown, and may be the same as any other.
+/// Returns whether two texts are known to differ. An empty text is unknown.
 fn differ(ours: &str, theirs: &str) -> bool {
     !ours.is_empty() && !theirs.is_empty() && ours != theirs
 }

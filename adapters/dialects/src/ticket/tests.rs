@@ -15,7 +15,7 @@ const SCOPE: Scope<'_> =
     Scope { kind: "redis", database: "0", namespace: "shop:", address: "db:6379" };
 const TICKET: Ticket<'_> = Ticket { lock: b"nightly", scope: SCOPE, grant: GRANT };
 
-/// Encoded independently, with Python's `zlib` and `base64`.
+/// The text of `TICKET`. It was encoded independently, with Python's `zlib` and `base64`.
 const TEXT: &str =
     "tenure1_BwcHBwcHBwcHBwcHBwcHByKAh6cO6AfoBwVyZWRpcwEwBXNob3A6B2RiOjYzNzkHbmlnaHRseYcDeIg";
 
@@ -33,11 +33,13 @@ fn error(text: impl Into<Vec<u8>>) -> Option<InvalidTicket> {
 fn the_format_is_fixed() {
     assert_eq!(text(&TICKET), TEXT);
     assert_eq!(Ticket::parse(&mut format!(" \t{TEXT}\r\n").into_bytes()), Ok(TICKET));
+    // The debug output must not reveal the nonce, whose bytes are all 7.
     assert!(!format!("{TICKET:?}").contains("0707"));
 }
 
 #[test]
 fn a_ticket_may_be_wrapped_like_an_address() {
+    // In each form, `@` stands for the ticket.
     for form in [
         "\u{feff}@\r\n\r\n",
         "\"@\",",
@@ -50,6 +52,8 @@ fn a_ticket_may_be_wrapped_like_an_address() {
     ] {
         assert_eq!(Ticket::parse(&mut form.replace('@', TEXT).into_bytes()), Ok(TICKET), "{form}");
     }
+
+    // A text with two tickets, with other words, or with the ticket in a comment is rejected.
     for form in ["@ @", "@\n@", "@ # one\n@", "@ A=@", "A=@ B=@", "# A=@", "a @", "@ a"] {
         assert!(error(form.replace('@', TEXT)).is_some(), "{form}");
     }
@@ -73,6 +77,7 @@ fn every_truncation_and_every_wrong_character_is_detected() {
 
 #[test]
 fn only_the_address_and_an_unknown_database_may_differ() {
+    // Each case is another scope, whether it is accepted, and whether it counts as another address.
     for (other, accepted, elsewhere) in [
         (SCOPE, true, false),
         (Scope { kind: "postgres", ..SCOPE }, false, false),
@@ -88,6 +93,8 @@ fn only_the_address_and_an_unknown_database_may_differ() {
             );
         }
     }
+
+    // A control character in a ticket is not printed.
     let shown = format!("{}", Scope { address: "\x1b[2J", ..SCOPE });
     assert_eq!(shown, "redis database 0 with prefix shop: at ?[2J");
 }

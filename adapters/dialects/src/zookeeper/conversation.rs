@@ -1,3 +1,8 @@
+//! Executes one lock request as a series of ZooKeeper operations.
+//!
+//! A lock is a queue of *entries*, which are ephemeral nodes under the lock's container node. The
+//! first entry holds the lock.
+
 use core::time::Duration;
 
 use tenure_core::{Failure, Promise, Reply, RequestKind, Token};

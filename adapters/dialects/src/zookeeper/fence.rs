@@ -36,8 +36,9 @@ pub fn judge(data: Option<&[u8]>, token: Token) -> Result<Entry, Refusal> {
     Ok(if highest == token { Entry::Keep } else { Entry::Raise(raised) })
 }
 
-/// Checks a reader's `token` against the data of the fence and of its
-/// [note](super::LockPath::read_note), which is `at written` or only `at` (invariant S37).
+/// Checks a reader's `token` against the data of the fence and of the readers'
+/// [note](super::LockPath::read_note), so that no reader is accepted after a later writer (S37).
+/// The note holds the fields of a [`ReadNote`], as `at written` or only `at`.
 ///
 /// Returns the new data of both, or `None` if the token is installed already. To install it, write
 /// both in one `multi`, with the versions that were read.

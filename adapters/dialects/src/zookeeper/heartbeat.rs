@@ -2,7 +2,8 @@ use core::time::Duration;
 
 use tenure_core::Instant;
 
-/// Tracks the instant from which a session's timeout is known to count.
+/// Tracks the latest instant from which the server is known to count a session's timeout. A *tick*
+/// is the servers' `tickTime`, and a *beat* is the interval between the client's heartbeats.
 ///
 /// The leader expires a session one timeout after it last heard from the client. A follower only
 /// notes that the client is alive, and forwards the note when the leader pings it, twice per
@@ -78,8 +79,8 @@ impl HeartbeatTracker {
         self.oldest = self.oldest.wrapping_add(1) % HISTORY_LEN;
     }
 
-    /// Returns the instant from which the TTL counts for a write sent at `sent`, if it must count
-    /// from earlier.
+    /// Returns the instant from which the TTL counts for a write sent at `sent`, or `None` if it
+    /// counts from `sent` itself.
     #[must_use]
     pub fn as_of(&self, sent: Instant) -> Option<Instant> {
         let tick = self.tick?;

@@ -11,8 +11,8 @@ use tenure_core::{Leader, Nonce, Token};
 
 use super::{Layout, LockPath, NodePath, Text, layout::is_latch};
 
-/// Returns the path of a queue entry. The transaction that publishes a value must `check` this node
-/// (invariant S32).
+/// Returns the path of a queue entry. The transaction that publishes a value must `check` this
+/// node, so that only the lock's holder can publish (S32).
 #[must_use]
 pub fn place(layout: Layout, lock: &LockPath, nonce: Nonce, number: i32) -> NodePath {
     Text::of(format_args!("{}/{}{number:010}", lock.as_str(), layout.prefix(nonce)))

@@ -1,3 +1,8 @@
+//! Finds the holders of a lock, and a waiter's position, among the children of the lock's node.
+//!
+//! A child with a sequence number is a queue *entry*. Its `Place` is that number and whether it is
+//! a reader's.
+
 use super::layout::{is_reader, number};
 use crate::places::{Place, blocker};
 

@@ -88,6 +88,7 @@ mod tests {
 
     #[test]
     fn only_a_complete_response_is_parsed() {
+        // A 37-byte body, with a timeout of 4,000 ms (0x0fa0) and the session ID 7.
         let mut answer = [0; 41];
         answer[3] = 37;
         answer[10] = 0x0f;

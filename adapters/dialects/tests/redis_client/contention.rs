@@ -1,5 +1,8 @@
-//! A seeded simulation: one lock beside two clients that alternate, with random delays and resets.
-//! They are nearer to the server, and win every race after a release, unless it reserves (L20).
+//! A seeded simulation of one client (the *host*) that competes with two rivals for a lock, with
+//! random delays and socket resets.
+//!
+//! The rivals alternate. They are nearer to the server, so they win every race after a release
+//! unless the host has reserved the next grant. This checks that a long waiter gets the lock (L20).
 
 use core::mem;
 
@@ -24,6 +27,7 @@ struct World {
     is_subscribed: bool,
     /// The rivals leave a free lock to the host until then.
     reserved_until: u64,
+    /// The bytes that the server has sent and the host has not received yet.
     replies: String,
 }
 
@@ -33,7 +37,7 @@ enum Holder {
     Rival {
         until: u64,
     },
-    /// The request of the rival that was woken is on its way.
+    /// The lock is free. The request of the rival that was woken arrives at `until`.
     Nobody {
         until: u64,
     },
@@ -55,15 +59,19 @@ impl World {
         }
     }
 
+    /// Executes one of the host's commands, and returns the encoded reply.
     fn execute(&mut self, command: &str) -> String {
         if let Some((verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), _)) = command.split_once(' ') {
             self.is_subscribed = verb == "SUBSCRIBE";
             return push(&verb.to_lowercase(), "", ":1\r\n");
         }
         let is_waiter = command.contains(Script::WAITER.sha1);
+        // The first value is whether the command is an acquire. The only other script is the
+        // release.
         match (is_waiter || command.contains(Script::ACQUIRE.sha1), self.holder) {
             (true, Holder::Rival { .. }) => {
                 if is_waiter {
+                    // The last argument is the reservation's TTL, or 0 for no reservation.
                     let ttl: u64 = command.rsplit(' ').next().unwrap().parse().unwrap();
                     assert!(ttl == 0 || self.is_subscribed, "it reserves without wake-ups");
                     self.reserved_until = self.reserved_until.max(self.now + ttl);

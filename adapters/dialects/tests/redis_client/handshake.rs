@@ -7,17 +7,20 @@ use super::{
     server::{Server, take_command},
 };
 
-/// Every way to hide settings that still leaves one source for each.
+/// Each set of commands that a server can refuse while its other commands still reveal whether it
+/// is safe.
 const PARTLY_HIDDEN: [&[&str]; 5] = [&[], &["CONFIG"], &["HELLO"], &["CONFIG", "HELLO"], &["INFO"]];
 
 #[test]
 fn a_connection_takes_one_round_trip_unless_settings_are_hidden() {
+    // Each pair is the number of round trips on the first socket and on the second.
     for (hidden, expected) in
         PARTLY_HIDDEN.into_iter().zip([[1, 1], [2, 1], [2, 2], [3, 2], [1, 1]])
     {
         let mut host = Host::new("job", Options::new().login("app", "secret").database(2));
         let round_trips = [(); 2].map(|()| {
             let count = host.handshake(Server { hidden, ..Server::SAFE });
+            // A replica's error makes the client open a new socket.
             host.answer("EVALSHA", "-READONLY no\r\n");
             host.wake();
             count
@@ -44,6 +47,7 @@ fn every_connection_refuses_an_unsafe_server_through_any_source() {
         for (hidden, refusal) in
             cases.chain(sections.map(|it| (it, "-ERR unsupported section\r\n")))
         {
+            // The server is refused on a first socket, on a later one, and on one with wake-ups.
             let mut later = Host::ready();
             later.answer("EVALSHA", "-READONLY no\r\n");
             later.wake();
@@ -74,11 +78,12 @@ fn warnings_come_through_any_source() {
 fn a_refused_login_is_reported_instead_of_the_errors_that_follow_it() {
     let mut host = Host::new("job", Options::new().login("", "wrong"));
     host.open();
+    // The seven commands that follow the login in the pipeline fail too.
     host.receive(&format!("-WRONGPASS no\r\n{}", "-NOAUTH no\r\n".repeat(7)));
     host.expect(&["WRONGPASS", "close", "permanent: true", "Closed"]);
 }
 
-/// The replies of Kvrocks.
+/// These are the replies of Kvrocks, whose `AUTH` takes no user name.
 #[test]
 fn a_server_without_users_gets_only_the_password() {
     let refusal = format!("-ERR wrong number of arguments\r\n{}", "-NOAUTH no\r\n".repeat(7));
@@ -90,6 +95,7 @@ fn a_server_without_users_gets_only_the_password() {
         host
     };
 
+    // The name of the default user can be left out, so the login is repeated without it.
     for user in ["", "default"] {
         let mut host = refused_host(user);
         assert_eq!(take_command(&mut host.sent.clone()).unwrap(), "AUTH secret");
@@ -99,6 +105,7 @@ fn a_server_without_users_gets_only_the_password() {
         host.expect(&["Acquired"]);
     }
 
+    // The error is reported if the second login fails too, or if the user has another name.
     let mut refused_twice = refused_host("");
     refused_twice.receive(&refusal);
     for host in [refused_twice, refused_host("app")] {
@@ -108,6 +115,7 @@ fn a_server_without_users_gets_only_the_password() {
 
 #[test]
 fn a_host_may_read_between_the_parts_of_a_long_login() {
+    // 192 bytes is the longest name.
     let name = "n".repeat(192);
     let token = "t".repeat(700);
     for length in 1..token.len() {

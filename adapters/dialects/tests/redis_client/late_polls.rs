@@ -1,8 +1,9 @@
-//! A host whose work delays its calls (L21).
+//! Checks that a renewal's reply still counts if the host's own work delays reading it (L21).
 
 use super::*;
 
-/// The renewal's timeout passes at 6 s, and the grace period begins at about 10.8 s.
+/// Returns a host that has sent its first renewal, at 4 s of a TTL of 12 s, and has no reply yet.
+/// The renewal times out at 6 s, and the grace period begins at about 10.8 s.
 fn renewing() -> Host<'static> {
     let mut host = Host::holding();
     host.wake();
@@ -16,6 +17,7 @@ fn a_reply_that_is_read_late_keeps_the_lease_and_the_socket() {
     host.now = ms(10_000);
     host.receive(&bulk("renewed"));
 
+    // Nothing is logged, and the new TTL counts from 4 s, when the renewal was sent.
     host.expect(&[]);
     assert!(host.lock.held(ms(15_900)).is_some());
     assert!(host.lock.held(ms(16_000)).is_none());
@@ -45,6 +47,7 @@ fn a_part_of_a_reply_does_not_postpone_the_timeout() {
 #[test]
 fn a_late_grant_does_not_count() {
     let mut host = Host::ready();
+    // The acquire times out at 2 s.
     host.now = ms(2_000);
     host.receive(&bulk("granted 7"));
     host.expect(&["in time", "close"]);

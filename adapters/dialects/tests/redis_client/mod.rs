@@ -24,20 +24,27 @@ use tenure_dialects::redis::{
 
 use self::server::{Server, bulk, take_command};
 
+/// The reply to `INFO` from a server with safe settings.
 const SAFE: &str =
     "role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n";
 
-/// Drives a lock with a TTL of 12 s, so requests time out after 2 s and the first renewal is at 4 s.
+/// Plays the application and the socket for one lock. The TTL is 12 s, so requests time out after 2
+/// s and the first renewal is at 4 s.
 struct Host<'a> {
     lock: Lock<&'a str>,
     now: Instant,
+    /// The number of the current socket.
     socket: u32,
+    /// The bytes that the lock has sent and the test has not answered yet.
     sent: Vec<u8>,
+    /// One line for each event, warning, error and closed socket.
     log: String,
+    /// When the lock next wants to be polled.
     alarm: Option<Instant>,
 }
 
 impl<'a> Host<'a> {
+    /// Creates a host that has started to acquire `name`, and has no socket yet.
     fn new(name: &'a str, options: Options<&'a str>) -> Self {
         let config = LeaseConfig::builder().term(Duration::from_secs(12));
         let mut lock = Lock::new(name, config, options).unwrap();
@@ -48,6 +55,8 @@ impl<'a> Host<'a> {
         host
     }
 
+    /// Like `new`, with wake-ups. They can be enabled only between acquires, so the first is
+    /// cancelled.
     fn with_wake_ups(name: &'a str, prefix: &'a str) -> Self {
         let mut host = Self::new(name, Options::new().prefix(prefix).unwrap());
         host.lock.release(host.now);
@@ -58,6 +67,7 @@ impl<'a> Host<'a> {
         host
     }
 
+    /// Returns a host that has finished its handshake and sent its acquire.
     fn ready() -> Self {
         let mut host = Self::new("job", Options::new());
         host.connect();
@@ -65,6 +75,7 @@ impl<'a> Host<'a> {
         host
     }
 
+    /// Returns a host that holds the lock with the token 7.
     fn holding() -> Self {
         let mut host = Self::ready();
         host.answer("EVALSHA", &bulk("granted 7"));
@@ -72,6 +83,7 @@ impl<'a> Host<'a> {
         host
     }
 
+    /// Polls the lock and records its actions, until it waits.
     fn drain(&mut self) {
         loop {
             match self.lock.poll(self.now) {
@@ -122,12 +134,14 @@ impl<'a> Host<'a> {
         self.drain();
     }
 
+    /// Advances the clock to the alarm, and polls the lock.
     fn wake(&mut self) {
         self.now = self.alarm.unwrap();
         self.drain();
     }
 
-    /// Replies, byte by byte, to the first unanswered command, and returns that command.
+    /// Checks that the first unanswered command begins with `start`, delivers `reply` byte by byte,
+    /// and returns the command. An empty `reply` leaves the lock waiting for one.
     #[track_caller]
     fn answer(&mut self, start: &str, reply: &str) -> String {
         let command = take_command(&mut self.sent).unwrap();
@@ -142,6 +156,7 @@ impl<'a> Host<'a> {
         command
     }
 
+    /// Answers the self-check as a safe server would, but with `info` as the reply to `INFO`.
     fn check(&mut self, info: &str) {
         for start in ["CONFIG", "CONFIG", "CONFIG", "PUBSUB", "HELLO 2"] {
             let command = self.answer(start, "");

@@ -1,4 +1,5 @@
-//! A server's side of the handshake. Like Redis 6, it takes one section or setting at a time.
+//! A fake Redis server that answers the handshake. Like Redis 6, it takes only one section for
+//! `INFO` and one setting for `CONFIG GET`.
 
 use tenure_dialects::redis::resp::{self, Value};
 
@@ -8,8 +9,9 @@ pub(super) struct Server {
     pub(super) role: &'static str,
     pub(super) policy: &'static str,
     pub(super) version: &'static str,
+    /// Whether the append-only file is on.
     pub(super) has_aof: bool,
-    /// The name of the field for its own version.
+    /// The name of the field that reveals the product, such as `valkey_version`.
     pub(super) product: &'static str,
     /// Commands that start with one of these get `refusal`.
     pub(super) hidden: &'static [&'static str],
@@ -39,6 +41,7 @@ impl Server {
         replies
     }
 
+    /// Returns the encoded reply to `command`, or `None` if that is not part of the handshake.
     pub(super) fn reply(&self, command: &str) -> Option<String> {
         let Self { mode, role, policy, version, has_aof, product, .. } = *self;
         let pair = |name, value| format!("{}{}", bulk(name), bulk(value));
@@ -90,11 +93,13 @@ pub(super) fn take_command(sent: &mut Vec<u8>) -> Option<String> {
     command
 }
 
+/// Encodes `text` as a RESP bulk string.
 pub(super) fn bulk(text: &str) -> String {
     format!("${}\r\n{text}\r\n", text.len())
 }
 
-/// Returns a push on the channel of releases under `prefix`. `payload` is encoded.
+/// Returns a RESP3 push on the channel of releases under `prefix`. `payload` must already be
+/// encoded.
 pub(super) fn push(kind: &str, prefix: &str, payload: &str) -> String {
     format!(">3\r\n{}{}{payload}", bulk(kind), bulk(&format!("{prefix}__tenure:1:free")))
 }

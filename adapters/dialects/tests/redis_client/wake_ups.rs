@@ -1,4 +1,5 @@
-//! The subscription to releases, and pushes among the replies.
+//! Tests the subscription to releases. Its messages are RESP3 *pushes*, which arrive on the same
+//! socket as the replies to requests.
 
 use tenure_core::Wait;
 use tenure_dialects::redis::Namespace;
@@ -8,8 +9,10 @@ use super::{
     server::{Server, push},
 };
 
+/// The reply to an acquire: the lock is held for another 9,000 ms, with the token 1.
 const BUSY: &str = "+busy 9000 1\r\n";
 
+/// Returns a host that has found the lock busy, and has sent `SUBSCRIBE`.
 fn subscribing() -> Host<'static> {
     let mut host = Host::with_wake_ups("job", "");
     host.handshake(Server::SAFE);
@@ -17,13 +20,14 @@ fn subscribing() -> Host<'static> {
     host
 }
 
-/// Returns a host whose attempt after the subscription is in flight.
+/// Returns a host that is subscribed, and has sent its second acquire.
 fn subscribed() -> Host<'static> {
     let mut host = subscribing();
     host.answer("SUBSCRIBE __tenure:1:free", &push("subscribe", "", ":1\r\n"));
     host
 }
 
+/// Returns the push that announces the release of `key`.
 fn released(key: &str) -> String {
     push("message", "", &bulk(key))
 }
@@ -31,6 +35,7 @@ fn released(key: &str) -> String {
 #[test]
 fn only_the_release_of_its_own_lock_wakes_a_waiter() {
     for length in [0, 1, 191] {
+        // The prefix and the name together have the maximum length, 192 bytes.
         let prefix = "p".repeat(length);
         let name = "n".repeat(192 - length);
         let parts = Namespace::new(prefix.as_bytes()).unwrap().key_of(name.as_bytes());
@@ -40,10 +45,14 @@ fn only_the_release_of_its_own_lock_wakes_a_waiter() {
         host.answer("EVALSHA", BUSY);
         host.answer(&format!("SUBSCRIBE {prefix}__"), &push("subscribe", &prefix, ":1\r\n"));
         host.answer("EVALSHA", BUSY);
+
+        // Another key, another channel and another kind of push cause no attempt.
         host.receive(&push("message", &prefix, &bulk(&format!("{key}x"))));
         host.receive(&push("message", "other:", &bulk(&key)));
         host.receive(&push("unsubscribe", &prefix, &bulk(&key)));
         assert!(host.sent.is_empty());
+
+        // The lock's own release does.
         host.receive(&push("message", &prefix, &bulk(&key)));
         host.answer("EVALSHA", &bulk("granted 7"));
         host.answer("UNSUBSCRIBE", &push("unsubscribe", &prefix, ":0\r\n"));
@@ -53,6 +62,7 @@ fn only_the_release_of_its_own_lock_wakes_a_waiter() {
 
 #[test]
 fn no_push_is_taken_for_a_reply_wherever_it_is_split() {
+    // These pushes contain text that looks like a grant or an error.
     let before = [&released("\r\n+granted 9\r\n"), ">1\r\n+granted 9\r\n>1\r\n-OOM\r\n>0\r\n"];
     let bytes = [&before.concat(), BUSY, &released("job")].concat();
     for split in 0..bytes.len() {

@@ -1,4 +1,5 @@
-//! S47 on Azure Blob Storage, with a driver that reports failures as the C library does.
+//! Checks on a model of Azure Blob Storage that an acquire never frees a later grant (S47), even if
+//! its requests arrive late. The driver reports failures as the C library does.
 #![allow(
     clippy::wildcard_enum_match_arm,
     clippy::arithmetic_side_effects,
@@ -15,6 +16,7 @@ use crate::late_requests::{Fate, Server, simulate};
 
 #[test]
 fn a_client_never_frees_its_later_grant() {
+    // The lock starts with no blob, a blob whose last token is 7, or another program's blob.
     let counted = Blob { exists: true, counter: Some(format!("{:032}:7", 0)), ..Blob::default() };
     let unmarked = Blob { exists: true, has_owner: true, ..Blob::default() };
     simulate(&[Blob::default(), counted, unmarked], Waiting::Poll);
@@ -29,22 +31,24 @@ fn an_unreadable_counter_ends_the_wait_and_leaves_no_lease() {
     simulate(&[malformed, hidden, no_status], Waiting::Poll);
 }
 
-/// A lock's blob.
+/// A model of a lock's blob.
 #[derive(Clone, Debug, Default)]
 struct Blob {
     exists: bool,
     version: u32,
-    /// It has the metadata item `tenure0`.
+    /// Whether it has the metadata item `tenure0`, which marks a lock that was never granted.
     is_new: bool,
-    /// It has a metadata item of another program.
+    /// Whether it has `owner`, a metadata item of another program.
     has_owner: bool,
     lease: Option<Nonce>,
+    /// The metadata item `tenure1`, which is `nonce:token` of the last grant.
     counter: Option<String>,
     /// The start of the names of the headers that a CORS rule hides.
     hidden_header: Option<&'static str>,
 }
 
 impl Blob {
+    /// Executes `operation`, and returns the response's status and headers, one on each line.
     fn respond(&mut self, operation: Operation) -> String {
         let head = match operation {
             Operation::Create if self.exists => "409\nx-ms-error-code: BlobAlreadyExists",
@@ -139,7 +143,7 @@ impl Server for Blob {
 
     fn rival_joins(&mut self, nonce: Nonce) {
         let acquire = RequestKind::Acquire { nonce, term: SHORTEST_TERM, block: false };
-        // It may find the lock busy, or its counter unreadable.
+        // The result is ignored: the rival may find the lock busy, or its counter unreadable.
         let _ = self.drive(acquire, &mut |_, _| Fate::Answered);
     }
 

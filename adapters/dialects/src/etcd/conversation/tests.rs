@@ -16,6 +16,8 @@ use crate::etcd::{fence, leader};
 
 const TTL: Duration = Duration::from_secs(30);
 const LOCK: &[u8] = b"jobs";
+const NOT_FOUND: u32 = 5;
+const FAILED_PRECONDITION: u32 = 9;
 
 /// An in-memory model of etcd.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +25,7 @@ struct Etcd {
     revision: i64,
     keys: BTreeMap<Vec<u8>, Entry>,
     leases: BTreeSet<i64>,
+    /// The key that was last watched.
     watched: Option<Vec<u8>>,
 }
 
@@ -35,14 +38,16 @@ struct Entry {
 }
 
 impl Etcd {
+    /// Executes `operation`, and passes the response to `handle`. Every live lease reports a TTL of
+    /// 30 s, of which 7 s are left.
     fn answer<R>(&mut self, operation: &Operation<'_>, handle: impl FnOnce(Answer<'_>) -> R) -> R {
         let error = |code, message| Answer::Error { code, message };
-        let no_lease = error(5, "etcdserver: requested lease not found");
+        let no_lease = error(NOT_FOUND, "etcdserver: requested lease not found");
         match operation {
             Operation::Grant { lease, ttl } => handle(if self.leases.insert(lease.get()) {
                 Answer::Granted { id: lease.get(), ttl: *ttl }
             } else {
-                error(9, "etcdserver: lease already exists")
+                error(FAILED_PRECONDITION, "etcdserver: lease already exists")
             }),
             Operation::TimeToLive { lease } => handle(if self.leases.contains(&lease.get()) {
                 Answer::Left { ttl: 7, granted_ttl: 30 }
@@ -75,6 +80,8 @@ impl Etcd {
                 let succeeded = txn.compare.as_ref().is_none_or(|compare| self.compare(compare));
                 let ops: Vec<&TxnOp<'_>> =
                     if succeeded { txn.success().collect() } else { txn.failure().collect() };
+
+                // A put on a missing lease fails the whole transaction.
                 let has_valid_lease = |op: &&TxnOp<'_>| match op {
                     TxnOp::Put { lease: Some(lease), .. } => self.leases.contains(&lease.get()),
                     TxnOp::Put { lease: None, .. } | TxnOp::Delete { .. } | TxnOp::Range(_) => true,
@@ -86,6 +93,8 @@ impl Etcd {
                 if ops.iter().any(|op| !matches!(op, TxnOp::Range(_))) {
                     self.revision += 1;
                 }
+
+                // An `Answer` only borrows the keys, so they are collected first and then borrowed.
                 let found: Vec<Vec<(Vec<u8>, Entry)>> =
                     ops.into_iter().filter_map(|op| self.apply(op)).collect();
                 let found: Vec<Vec<KeyValue<'_>>> = found

@@ -1,24 +1,32 @@
+//! Tests the self-check of etcd on replies of its JSON gateway. A *concern* is an issue that the
+//! self-check reports.
+
 use alloc::{format, string::String, vec::Vec};
 
 use super::{SettingsIssue::*, *};
 
-/// Above `i64::MAX`, as half of all IDs are.
+/// A cluster ID. It is above `i64::MAX`, as half of all IDs are.
 const CLUSTER: u64 = 14_841_639_068_965_178_418;
+
+const OTHER_CLUSTER_ID: u64 = 7;
 
 /// The error of etcd 3.6 and later, which has no `error` member.
 const DENIED: &str = r#"{"code":7,"message":"etcdserver: permission denied"}"#;
 
 const THREE_VOTERS: &str = r#""members":[{"ID":"1"},{"ID":"2"},{"ID":"3"},{"isLearner":true}]"#;
 
+/// Returns a reply from `cluster`, with the JSON fields `members` after its header.
 fn reply(cluster: u64, members: &str) -> String {
     format!(r#"{{"header":{{"cluster_id":"{cluster}","member_id":"1"}},{members}}}"#)
 }
 
+/// Returns a status reply that has a leader, followed by the JSON fields `more`.
 fn status(version: &str, more: &str) -> String {
     reply(CLUSTER, &format!(r#""version":"{version}","leader":"10276657743932975437"{more}"#))
 }
 
-/// The settings of a member that gives these replies to the three queries.
+/// Returns the settings of a member that gives these replies to the queries for its status, the
+/// members and the alarms, in that order.
 fn member(replies: [&str; 3]) -> Settings {
     let mut settings = Settings::default();
     for (query, reply) in Query::ALL.into_iter().zip(replies) {
@@ -69,7 +77,8 @@ fn alarms_and_clusters_are_checked_when_the_status_is_for_root() {
 
     let healthy = member([DENIED, &members, r#"{"header":{}}"#]);
     assert_eq!(concerns(healthy), [StatusDenied]);
-    let other_cluster = member([DENIED, &reply(7, THREE_VOTERS), r#"{"header":{}}"#]);
+    let other_cluster =
+        member([DENIED, &reply(OTHER_CLUSTER_ID, THREE_VOTERS), r#"{"header":{}}"#]);
     assert_eq!(concerns(healthy.merge(other_cluster)), [DifferentClusters, StatusDenied]);
 
     assert_eq!(concerns(member([DENIED; 3])), [StatusDenied, AlarmsUnknown, MembersUnknown]);
@@ -77,7 +86,7 @@ fn alarms_and_clusters_are_checked_when_the_status_is_for_root() {
 
 #[test]
 fn one_address_that_reaches_two_clusters_is_unsafe() {
-    let settings = member([&status("3.6.5", ""), &reply(7, THREE_VOTERS), ""]);
+    let settings = member([&status("3.6.5", ""), &reply(OTHER_CLUSTER_ID, THREE_VOTERS), ""]);
     assert_eq!(concerns(settings), [DifferentClusters]);
 }
 

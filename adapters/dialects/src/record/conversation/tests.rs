@@ -8,6 +8,7 @@ use super::*;
 
 const TTL: Duration = Duration::from_secs(10);
 
+/// Returns the nonce of the attempt `number`. The requests below take the same number.
 const fn nonce(number: u8) -> Nonce {
     Nonce::from_bytes([number; 16])
 }
@@ -60,7 +61,8 @@ impl Store {
         Answer::Written(self.version())
     }
 
-    /// Runs a whole conversation. Returns its reply and the number of operations.
+    /// Runs a whole conversation, and returns its reply and the number of operations that it sent.
+    /// `seen` is the client's cached copy of the record, which the conversation updates.
     fn run(&mut self, request: RequestKind, seen: &mut Option<Seen>, now: Instant) -> (Reply, u32) {
         let (mut conversation, mut step) = start(request, *seen, now);
         let mut operations = 0;
@@ -79,6 +81,7 @@ impl Store {
     }
 }
 
+/// Returns the reply that grants `token` to the attempt `number`.
 fn grant(number: u8, token: u64) -> Reply {
     granted(nonce(number), Token::new(token).unwrap(), TTL)
 }
@@ -87,7 +90,11 @@ fn grant(number: u8, token: u64) -> Reply {
 fn cached_record_needs_one_operation() {
     let mut store = Store::default();
     let mut seen = None;
+
+    // The first acquire takes two operations: a read and a write.
     assert_eq!(store.run(acquire(1), &mut seen, at(0)), (grant(1, 1), 2));
+
+    // With the record cached, each request takes only the write.
     assert_eq!(store.run(renew(1), &mut seen, at(1)), (Reply::Renewed { term: TTL }, 1));
     assert_eq!(store.run(release(1), &mut seen, at(2)), (Reply::Released, 1));
     assert_eq!(store.run(acquire(2), &mut seen, at(3)), (grant(2, 2), 1));
@@ -106,8 +113,8 @@ fn a_repeated_acquire_is_granted_only_by_a_write() {
     assert_eq!(step, Step::Done(Ok(grant(1, 7))));
 }
 
-/// D6: a waiter waits for the recorded TTL rather than its own, plus an allowance for drift,
-/// counted from when the response arrived.
+/// A waiter waits for the holder's recorded TTL rather than its own, plus an allowance for drift.
+/// The wait counts from when the response arrived (D6).
 #[test]
 fn a_candidate_waits_the_recorded_term_by_its_own_clock() {
     let mut store = Store::default();
@@ -118,9 +125,12 @@ fn a_candidate_waits_the_recorded_term_by_its_own_clock() {
         retry_after: Some(Duration::from_millis(left)),
         holder: Token::new(1),
     };
-    // The waiter's clock has a different origin.
+    // The waiter's clock has a different origin. The wait is 10,011 ms: the TTL, 10 ms for drift
+    // and 1 ms for the clock's resolution.
     assert_eq!(store.run(shorter, &mut seen, at(70_000)).0, busy(10_011));
     assert_eq!(store.run(shorter, &mut seen, at(80_010)).0, busy(1));
+
+    // Two waiters see the lease expire at the same time, and only the first gets the lock.
     let mut other = seen;
     assert!(matches!(store.run(shorter, &mut seen, at(80_011)).0, Reply::Granted { .. }));
     assert!(matches!(store.run(acquire(3), &mut other, at(80_011)).0, Reply::Busy { .. }));
@@ -130,11 +140,15 @@ fn a_candidate_waits_the_recorded_term_by_its_own_clock() {
 fn reported_age_counts_as_time_waited() {
     let mut store = Store { clock: Some(at(0)), ..Store::default() };
     store.run(acquire(1), &mut None, at(0));
+
+    // By the store's clock, the record is 1 ms younger than the wait of 10,011 ms.
     store.clock = Some(at(10_010));
     let left = Some(Duration::from_millis(1));
     let busy = Reply::Busy { retry_after: left, holder: Token::new(1) };
     // The waiter's own clock has just started.
     assert_eq!(store.run(acquire(2), &mut None, at(0)).0, busy);
+
+    // Once the record is old enough, a waiter gets the lock at its first attempt.
     store.clock = Some(at(10_011));
     assert_eq!(store.run(acquire(3), &mut None, at(0)).0, grant(3, 2));
 }

@@ -1,3 +1,5 @@
+//! A sans-IO connection to Redis, which sends the requests of any number of leases.
+
 use core::{fmt, time::Duration};
 
 use tenure_core::{Input, Instant, OpId, Reply, RequestKind, Seniority};
@@ -38,7 +40,7 @@ pub struct Connection<T> {
     /// The number of the current or last socket.
     number: u32,
     request: Option<(OpId, RequestKind)>,
-    /// Set if the request is a waiter's acquire, or the cancellation of its reservation.
+    /// The waiter's ID and age, if the request is a waiter's acquire or cancels its reservation.
     seniority: Option<Seniority>,
     reply: Option<Reply>,
     /// Whether a renewal has been sent on this socket.
@@ -123,6 +125,8 @@ impl<T: AsRef<[u8]>> Connection<T> {
         self.advance(now);
     }
 
+    /// Passes `bytes` to the session, which stops at each byte of a pushed message. Those bytes go
+    /// to the subscription instead.
     fn read(&mut self, mut bytes: &[u8]) {
         loop {
             let space = self.buffer.split_at_mut(REPLY_SPACE).0;

@@ -107,15 +107,15 @@ impl fmt::Display for UsageError {
 
 impl error::Error for UsageError {}
 
-/// Makes a server's error safe to print.
+/// Makes a server's error safe to print: masks `password`, and replaces unprintable bytes.
 pub(super) fn printable<'t>(text: &'t mut [u8], password: &[u8]) -> &'t str {
     // The error for an unknown command repeats its arguments.
     let end = position(b", with args", text).unwrap_or(text.len());
     let text = text.get_mut(..end).unwrap_or_default();
 
-    // A repeated password may be cut short, so its start is enough.
+    // The server may have truncated the password, so search only for its first 8 bytes.
     let start = password.get(..8).unwrap_or(password);
-    // Masking a part of this well-known text would reveal the password.
+    // This standard text is left alone: a masked part of it would show what the password is.
     let known = b"WRONGPASS invalid username-password pair or user is disabled.";
     let mut rest = if known.starts_with(text) { &mut [] } else { &mut *text };
     while !start.is_empty()

@@ -1,7 +1,8 @@
 //! The commands before a connection's first request: the login, the database and the self-check.
 //!
-//! They are one pipeline. Over TLS its replies share a record, which must fit a device's buffer of
-//! 4 KiB. So the long sections of `INFO` are requested only for what is still unknown after it.
+//! The commands are sent together, as one pipeline. Over TLS their replies arrive in one TLS
+//! record, which must fit a small device's buffer of 4 KiB. The long sections of `INFO` are
+//! therefore left to a later pipeline, and requested only if a setting is still unknown.
 
 use super::{
     error::Error,
@@ -20,7 +21,8 @@ use crate::redis::{
 type Commands = u16;
 
 const LOGIN: Commands = 1;
-/// Also for database 0, because a socket from the host's pool may have another selected.
+/// It is sent even for database 0, because a socket from the host's pool may have another database
+/// selected.
 const SELECT: Commands = 1 << 1;
 const POLICY: Commands = 1 << 2;
 const APPEND_ONLY: Commands = 1 << 3;
@@ -36,8 +38,12 @@ const INFO_CLUSTER: Commands = 1 << 11;
 /// For a server that has `INFO`, but not all of its sections.
 const INFO_ALL: Commands = 1 << 12;
 
+/// The commands that the first pipeline on every socket includes.
 const ALWAYS: Commands =
     SELECT | POLICY | APPEND_ONLY | APPEND_FSYNC | SENTINELS | HELLO | INFO_REPLICATION;
+
+/// After this many damaged handshakes in a row, commands are sent one at a time.
+const DAMAGED_BEFORE_SEQUENTIAL: u8 = 2;
 
 /// The [`Setup`] that applies [`Options`].
 pub struct Handshake<T> {
@@ -55,8 +61,15 @@ pub struct Handshake<T> {
     /// The field of `HELLO` whose value comes next.
     field: Field,
     settings: Settings,
-    /// The settings of the last server that was accepted, and how many of its warnings were reported.
-    accepted: Option<(Settings, usize)>,
+    /// The last server that passed the self-check.
+    accepted: Option<AcceptedServer>,
+}
+
+#[derive(Clone, Copy)]
+struct AcceptedServer {
+    settings: Settings,
+    /// How many of its warnings have been reported.
+    reported: usize,
 }
 
 /// The form of `AUTH`. Redis accepts a password that it does not need only with the user's name, and
@@ -96,17 +109,22 @@ impl<T: AsRef<[u8]>> Handshake<T> {
         }
     }
 
+    /// Returns the accepted server's next unreported warning.
     pub(super) fn warning(&self) -> Option<SettingsIssue> {
-        self.accepted.and_then(|(settings, reported)| settings.concerns().nth(reported))
+        self.accepted.and_then(|server| server.settings.concerns().nth(server.reported))
     }
 
     /// Returns whether to send one command at a time from now on. A half-duplex line, or a UART
     /// without a buffer, loses the replies that arrive while the host is still writing.
     const fn is_sequential(&self) -> bool {
-        self.damaged >= 2
+        self.damaged >= DAMAGED_BEFORE_SEQUENTIAL
     }
 
-    /// Redis 6 takes only one argument for `CONFIG GET` and for `INFO`.
+    /// Writes `command` into `buffer`, skipping the first `from` bytes of its encoding. Returns the
+    /// length of the part written, and of the whole command.
+    ///
+    /// Each setting and section has its own command, because Redis 6 takes only one argument for
+    /// `CONFIG GET` and for `INFO`.
     fn encode_one(&self, command: Commands, from: usize, buffer: &mut [u8]) -> (usize, usize) {
         let (user, password) = self.options.credentials().unwrap_or_default();
         let database = Arg::number(self.options.database.into());
@@ -193,8 +211,8 @@ impl<T: AsRef<[u8]>> Handshake<T> {
 
         self.pending = self.next_pipeline();
         self.requested |= self.pending;
-        if self.is_done() && self.accepted.is_none_or(|(old, _)| old != self.settings) {
-            self.accepted = Some((self.settings, 0));
+        if self.is_done() && self.accepted.is_none_or(|old| old.settings != self.settings) {
+            self.accepted = Some(AcceptedServer { settings: self.settings, reported: 0 });
         }
         Ok(())
     }
@@ -213,7 +231,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         self.requested = self.pending;
 
         self.settings = Settings::default();
-        self.settings.append_only = self.accepted.and_then(|(old, _)| old.append_only);
+        self.settings.append_only = self.accepted.and_then(|old| old.settings.append_only);
         self.is_resp3 = false;
         self.is_info_refused = false;
         self.field = Field::Other;
@@ -329,7 +347,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
 
     fn take_warning(&mut self) -> Option<SettingsIssue> {
         let issue = self.warning()?;
-        let (_, reported) = self.accepted.as_mut()?;
+        let AcceptedServer { reported, .. } = self.accepted.as_mut()?;
         *reported = reported.saturating_add(1);
         Some(issue)
     }

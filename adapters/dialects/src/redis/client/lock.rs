@@ -28,8 +28,8 @@ pub struct Lock<T> {
     connection: Connection<T>,
     /// Whether an acquire has begun whose `Closed` has not been polled.
     is_active: bool,
-    /// Whether the lease has closed. That is reported once the subscription has ended too, because
-    /// the host then stops reading.
+    /// Whether the lease has closed. The `Closed` event is held back until the subscription has
+    /// ended too, because the host stops reading after that event.
     is_closing: bool,
     /// Whether the acquire has been neither granted nor denied.
     is_waiting: bool,
@@ -38,7 +38,8 @@ pub struct Lock<T> {
     is_renewing: bool,
     /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
     is_gone: bool,
-    /// Whether `release` failed an unsent request. A single try is then denied for that failure.
+    /// Whether `release` has withdrawn a request that was not sent yet. The lease sees that as a
+    /// failure, for which it denies a single try.
     has_withdrawn: bool,
 }
 

@@ -1,4 +1,7 @@
 //! Skips the replies that a serial line still holds from an earlier connection.
+//!
+//! The client sends a unique text, the *marker*, in a script that returns it. Whatever arrives
+//! before that echo is an old reply, and is discarded.
 
 use tenure_core::{Failure, Nonce};
 
@@ -20,10 +23,12 @@ pub struct Marked<S> {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
-    /// The server echoes nothing before the login. The next line may be an old reply, so the login is
-    /// repeated after the marker unless that line is `OK`.
+    /// The login comes first, because the server echoes nothing before it. The next line may be an
+    /// old reply, so the login is repeated after the marker unless that line is `OK`.
     Login,
+    /// Waiting for the marker's echo.
     Marker,
+    /// The echo has arrived, and the inner setup runs.
     Inner,
 }
 
@@ -36,8 +41,8 @@ impl<S: Setup> Marked<S> {
     /// Derives the next socket's marker from the request that needs the socket.
     pub fn seed(&mut self, nonce: Nonce, sequence: u32) {
         self.sockets = self.sockets.wrapping_add(1);
-        // A nonce may be a counter too. The multiplication keeps its increments and those of these
-        // counters from cancelling out.
+        // A host may derive its nonces from a counter. The multiplication keeps an increment of the
+        // nonce and one of `counters` from cancelling out, which would repeat a marker.
         let counters = u64::from(sequence) << 32 | u64::from(self.sockets);
         let spread = counters.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.seed = u128::from_le_bytes(nonce.to_bytes()).wrapping_add(spread.into());
@@ -69,7 +74,8 @@ impl<S: Setup> Marked<S> {
 impl<S: Setup> Setup for Marked<S> {
     const ROUND_TRIPS: u64 = S::ROUND_TRIPS;
 
-    /// The host's own login may have failed, or a terminal server may have dialled again.
+    /// On a serial line the host's own login may have failed, or a terminal server may have
+    /// reconnected to Redis without one.
     const MAY_LOSE_LOGIN: bool = true;
 
     fn restart(&mut self) {
@@ -103,7 +109,7 @@ impl<S: Setup> Setup for Marked<S> {
                 return Err(Error::server(text));
             }
             Step::Login => {
-                // After a failure, its pipeline still starts with the login.
+                // An error is ignored, because the inner setup then sends the login again.
                 let _ = self.inner.read(Piece { is_last: true, ..piece }, text);
                 Step::Marker
             }

@@ -1,4 +1,7 @@
 //! Reads one RESP2 or RESP3 reply of any length through a short buffer.
+//!
+//! The reply is delivered in *pieces*: one for each value, or for each line of a long string. Only
+//! the current piece is kept in the buffer.
 
 use core::mem;
 
@@ -10,7 +13,7 @@ pub struct Reader {
     state: State,
     /// The length of the current piece so far, including what did not fit.
     length: usize,
-    /// The number of values that are not complete.
+    /// The number of the reply's values that are still to be read.
     missing: u64,
     /// The number of complete values, counting the header of an array as one.
     complete: u32,
@@ -27,7 +30,8 @@ enum State {
     LineEnd(u8),
     /// In a bulk string, with this many bytes left.
     Bulk(u64),
-    /// At an unknown place in the replies, in a line of this kind if one has begun.
+    /// Reading plain lines, because the position in the replies is unknown. It holds the kind of
+    /// the current line, once that has begun.
     Raw(Option<Kind>),
 }
 
@@ -116,6 +120,7 @@ impl Reader {
         self.length = self.length.saturating_add(1);
     }
 
+    /// Handles a complete line. `kind` is its RESP type byte.
     fn end_line(&mut self, kind: u8, buffer: &[u8]) -> Result<Option<Piece>, Malformed> {
         let line = buffer.get(..self.length).unwrap_or_default();
         let kind = match kind {

@@ -15,6 +15,8 @@ pub const LONGEST_NAME: usize = 192;
 /// The length of the text between the prefix and the name in a lock's key.
 pub(super) const LOCK_INFIX: usize = "__tenure:1:lock:{tttt}:".len();
 
+/// The timing of one request. It is abandoned if it is not sent by `send_by`, or not answered by
+/// `respond_by`.
 #[derive(Clone, Copy)]
 pub(super) struct Request {
     send_by: Instant,
@@ -41,7 +43,7 @@ pub fn check_entropy(entropy: [u8; 16]) -> Result<(), UsageError> {
 impl Request {
     pub(super) const fn new(now: Instant, respond_by: Instant) -> Self {
         // At `respond_by` the lease assumes that the request was sent, so `NotSent` must be
-        // reported earlier.
+        // reported earlier. The last eighth of the time is therefore not used for sending.
         let lead = respond_by.as_micros().saturating_sub(now.as_micros()) / 8;
         let send_by = Instant::from_micros(respond_by.as_micros().saturating_sub(lead));
         Self { send_by, respond_by, is_sent: false, loads_script: false }
@@ -52,7 +54,7 @@ impl Request {
         if self.is_sent { self.respond_by } else { self.send_by }
     }
 
-    /// Gives up sending it unless `micros` remain for the reply.
+    /// Makes `send_by` earlier if necessary, so that at least `micros` remain for the reply.
     pub(super) fn reserve(&mut self, micros: u64) {
         let latest = self.respond_by.as_micros().saturating_sub(micros);
         self.send_by = self.send_by.min(Instant::from_micros(latest));

@@ -1,4 +1,7 @@
-//! The reservation of a lock that waits with wake-ups (L20).
+//! Makes and cancels a waiter's reservation, so that a long waiter gets the lock (L20).
+//!
+//! A *reservation* is a claim to the next grant. Only a waiter with wake-ups makes one. Its
+//! *seniority* is its ID and how long it has waited, which it sends with each acquire.
 
 use core::time::Duration;
 
@@ -10,6 +13,7 @@ use crate::redis::reservation::CANCEL;
 /// The ID of a cancellation. It belongs to no lease, so the lock's lease ignores its outcome.
 const CANCEL_OP: OpId = OpId { instance: 0, generation: 0, sequence: 0 };
 
+/// The state of a lock's reservation.
 #[derive(Clone, Copy)]
 pub(super) enum Reserving {
     /// The caller only tries, has no wake-ups, or has had its grant.
@@ -44,8 +48,8 @@ impl Reserving {
         Some(Seniority { reserves, ..seniority })
     }
 
-    /// Cancels any reservation of a wait that has ended. That is not worth a new socket, because
-    /// the reservation soon expires.
+    /// Cancels any reservation of a wait that has ended. It does so only on an idle connection: the
+    /// reservation soon expires, so it is not worth a new socket.
     #[inline(never)] // Keeps the request off the stack while a command is encoded.
     pub(super) fn cancel<T: AsRef<[u8]>>(
         &mut self,

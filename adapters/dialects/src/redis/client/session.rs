@@ -1,4 +1,7 @@
 //! The rules of a connection: timeouts, script loading, and when to reconnect.
+//!
+//! Each new socket first runs the *setup*, such as the login and the self-check. A *step* is the
+//! connect or one exchange of the setup, and has a timeout of its own.
 
 use core::{mem, time::Duration};
 
@@ -30,14 +33,15 @@ pub struct Session<S> {
     /// When the connect or the setup's command times out.
     step_deadline: Instant,
     step_start: Instant,
-    /// The longest timeout of any request so far, in microseconds. That of one request can be cut
-    /// short by a deadline. Earlier requests count up to [`LONGEST_STEP`].
+    /// The timeout of a step, in microseconds. It is the longest timeout of any request so far,
+    /// because a lease's deadline can shorten the timeout of a single request. An earlier request's
+    /// timeout counts only up to [`LONGEST_STEP`].
     step_timeout: u64,
     connect_timeout: ConnectTimeout,
     request: Option<Request>,
     /// Whether a request was sent and abandoned since the last reply.
     has_timed_out: bool,
-    /// Whether a part of the awaited replies has come.
+    /// Whether a part of the awaited replies has arrived.
     has_part: bool,
     next_relogin: Instant,
     failure: Option<Failure>,
@@ -112,7 +116,7 @@ impl<S: Setup> Session<S> {
         }
     }
 
-    /// Applies the timeouts. All of them pass if the clock goes back.
+    /// Applies the timeouts. If the clock has gone back, every timeout counts as expired.
     pub fn advance(&mut self, now: Instant) {
         let went_back = now < mem::replace(&mut self.now, now);
         let has_passed = |deadline| deadline != Instant::NEVER && (went_back || now >= deadline);
@@ -136,7 +140,8 @@ impl<S: Setup> Session<S> {
                 // In the other cases, a request that still has time waits for the next socket.
                 (ConnectTimeout::Fixed(_), false) => self.report(error, 0),
                 (ConnectTimeout::Adaptive(timeout), true) => *timeout = timeout.saturating_mul(2),
-                // A request reports a silent handshake, but none waits for a subscription.
+                // A waiting request reports a handshake without a reply when it times out itself.
+                // No request waits for a subscription, so that is reported here.
                 (ConnectTimeout::Adaptive(_), false)
                     if self.has_part || self.setup.is_resumed() =>
                 {

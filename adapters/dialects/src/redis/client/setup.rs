@@ -9,8 +9,9 @@ use crate::redis::{Namespace, settings::SettingsIssue};
 ///
 /// It is a trait so that firmware links only the setup that it uses.
 pub trait Setup {
-    /// A request that waited for the setup is sent only if it has time for this many round trips,
-    /// because a timeout would cost the socket. After such a timeout it needs at least one.
+    /// A request that waited for the setup is sent only if it still has time for this many round
+    /// trips, because the socket is closed if a sent request times out. After such a timeout, the
+    /// next request needs time for at least one round trip.
     const ROUND_TRIPS: u64 = 0;
 
     /// Whether a socket may be logged in as the wrong user, so that a new one can cure a missing permission.
@@ -58,7 +59,8 @@ pub trait Setup {
     /// Records that a reply was garbled, or stopped part-way.
     fn note_damage(&mut self) {}
 
-    /// Prepares for an error that comes unasked. Returns `false` if none can come now.
+    /// Prepares to read an error that the server sends without a request. Returns `false` if no
+    /// such error is possible now.
     fn expect_refusal(&mut self) -> bool {
         false
     }
@@ -73,7 +75,8 @@ pub trait Setup {
         None
     }
 
-    /// Returns whether a replica is taken for a failover in progress, and not for a wrong address.
+    /// Returns whether finding a replica means that a failover is in progress, rather than that the
+    /// address is wrong.
     fn expects_failover(&self) -> bool {
         false
     }
@@ -84,7 +87,7 @@ pub trait Setup {
     }
 }
 
-/// No login, database, self-check or prefix.
+/// A setup that sends nothing: no login, database, self-check or prefix.
 #[expect(clippy::exhaustive_structs, reason = "it has no options")]
 pub struct Bare;
 

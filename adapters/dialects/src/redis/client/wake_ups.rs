@@ -1,4 +1,7 @@
 //! A subscription to releases, on the socket that also carries the requests.
+//!
+//! Its messages arrive as RESP3 *pushes*, between the replies. A *hint* is a wake-up: a sign that
+//! the lock may be free.
 
 use core::mem;
 
@@ -31,7 +34,7 @@ pub(super) struct WakeUps<T> {
 struct Subscription {
     is_active: bool,
     change: Change,
-    /// The push that has begun, and what it can still be.
+    /// The reader of a partly received push, and its kind as far as that is known.
     push: Option<(Reader, Push)>,
     has_hint: bool,
 }
@@ -42,8 +45,9 @@ enum Change {
     #[default]
     Allowed,
     InFlight,
-    /// Refused until the server answers a request.
+    /// The server refused it temporarily. It is sent again once the server has answered a request.
     Postponed,
+    /// The server refused it permanently.
     Refused,
 }
 
@@ -60,6 +64,7 @@ impl<T: AsRef<[u8]>> WakeUps<T> {
         Self { handshake, is_wanted: false, subscription, buffer: [0; LONGEST_NAME + LOCK_INFIX] }
     }
 
+    /// Returns whether to send `SUBSCRIBE` or `UNSUBSCRIBE` now.
     pub(super) fn is_change_due(&self) -> bool {
         let Subscription { is_active, change, .. } = self.subscription;
         self.handshake.is_resp3 && change == Change::Allowed && is_active != self.is_wanted

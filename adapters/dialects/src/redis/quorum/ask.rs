@@ -1,3 +1,5 @@
+//! The lock requests that a quorum sends to one of its nodes.
+
 use tenure_core::{NodeReply, NodeRequest, Nonce};
 
 use super::membership::NODE;
@@ -9,7 +11,8 @@ use crate::redis::{Arg, Command, DialectError, Script, slot};
 
 /// Starts a quorum's `request` for `lock` on `node`.
 ///
-/// Only `Lock` and `Raise` are votes. A server that is not `node` refuses them.
+/// Only `Lock` and `Raise` count as votes, so only they are refused by a server whose ID is not
+/// `node`.
 #[must_use]
 pub fn start(
     node: Nonce,
@@ -24,6 +27,7 @@ pub fn start(
 
 fn command(node: Nonce, lock: &[u8], request: NodeRequest) -> Result<Command<'_>, DialectError> {
     let key = lock_key(lock)?;
+    // A node has one token counter for each hash slot of lock names.
     let counter = || Arg::number(slot(lock).into());
     Ok(match request {
         NodeRequest::Lock { nonce, term, guess } => Command::run(

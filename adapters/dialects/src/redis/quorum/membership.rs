@@ -1,7 +1,16 @@
+//! Requests that read and change which quorum a server belongs to.
+//!
+//! A *node* is a server that belongs to a quorum. An empty server (`Vacant`) is first marked with a
+//! node ID (`Forming`), and is then allowed to vote (`Seated`). A *census* reads this state from
+//! one server. The script `SEAT` enables a server's vote, and `UNSEAT` removes it.
+
 use tenure_core::{Nonce, Token};
 
 use crate::redis::conversation::{Answer, Ask, Conversation, Step, keyword, number, token};
 use crate::redis::{Arg, Command, Script};
+
+/// The largest number of nodes in a quorum.
+const MAX_NODES: u8 = 9;
 
 /// The key of the hash that stores a node's membership and counters.
 pub const NODE: &str = "__tenure:1:quorum";
@@ -88,7 +97,7 @@ pub fn remove_node(node: Nonce) -> (Conversation<'static, Change>, Step<'static,
     Conversation::run(Command::run(Script::UNSEAT, [Arg::from(NODE)], [node.into()]), Change)
 }
 
-/// The request that [`census`] starts.
+/// The request that [`census`] starts, which reads a server's [`NodeReport`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Counting;
@@ -98,6 +107,8 @@ impl Ask for Counting {
 
     fn read(&self, answer: Answer<'_>) -> Option<NodeReport> {
         let Answer::Text(text) = answer else { return None };
+
+        // The reply is a keyword and up to four fields. A fifth field is read only to reject it.
         let mut words = text.split(|&byte| byte == b' ');
         match (keyword(words.next()), [(); 5].map(|()| words.next())) {
             ("vacant", [None, ..]) => {
@@ -108,8 +119,9 @@ impl Ask for Counting {
                 highest: None,
             }),
             ("seated", [Some(node), Some(quorum), Some(nodes), Some(highest), None]) => {
-                let nodes =
-                    u8::try_from(number(nodes)?).ok().filter(|nodes| (1..=9).contains(nodes));
+                let nodes = u8::try_from(number(nodes)?)
+                    .ok()
+                    .filter(|nodes| (1..=MAX_NODES).contains(nodes));
                 let member = Member::new(Nonce::from_hex(node)?, Nonce::from_hex(quorum)?, nodes?);
                 Some(NodeReport { standing: Membership::Seated(member), highest: token(highest)? })
             }

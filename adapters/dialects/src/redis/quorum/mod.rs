@@ -7,9 +7,9 @@
 //! | the lock's name | `nonce:-` (32 hexadecimal digits), with a TTL |
 //! | [`NODE`] | a hash without a TTL: the node's ID, the quorum's ID and size, and the counters |
 //!
-//! A counter stores the highest token seen. There is one for each hash slot of lock names. One for
-//! each lock would grow without bound, and with a single counter, unrelated locks would cost each
-//! other extra rounds.
+//! A counter stores the highest token seen. There is one for each hash slot of lock names. With one
+//! for each lock, the hash would grow without bound. With a single counter, unrelated locks would
+//! compete for the next token, and their acquires would need extra round trips.
 //!
 //! The counters and the node's ID share one key, so a server that loses its data loses both. Every
 //! vote checks the ID, and a server with a missing or different ID refuses with `TENURENODE`.

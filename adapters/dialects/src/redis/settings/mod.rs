@@ -54,9 +54,11 @@ pub struct Settings {
     standalone: Option<bool>,
     replica: bool,
     old_version: bool,
-    /// `Some(None)` is `noeviction`.
+    /// The issue with the eviction policy. `None` means not revealed, and `Some(None)` is
+    /// `noeviction`.
     eviction: Option<Option<SettingsIssue>>,
     has_replicas: Option<bool>,
+    /// Whether a Sentinel monitors the server.
     watched: Option<bool>,
     pub(super) append_only: Option<bool>,
     syncs_always: Option<bool>,

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::{super::resp, *};
 
+/// The reply to `INFO` from a server with safe settings.
 const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n\
                     role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\ncluster_enabled:0\r\n";
 
@@ -15,22 +16,27 @@ fn read(settings: &mut Settings, query: Query, reply: &str) -> Result<(), Dialec
     settings.read(query, decode(reply))
 }
 
-/// Reads `info` and good replies to the other queries in every form, which must agree.
+/// Returns the settings of a server that replies `info` to `INFO`, and safely to the other queries.
+/// It reads the replies as RESP2, RESP3, REST and plain text, and checks that all agree.
 fn settings_of(info: &str) -> Settings {
     let [mut resp2, mut resp3, mut rest, mut text] = [Settings::default(); 4];
     read(&mut resp2, Query::Info, &format!("${}\r\n{info}\r\n", info.len())).unwrap();
     read(&mut resp2, Query::AppendFsync, "*2\r\n+appendfsync\r\n$6\r\nalways\r\n").unwrap();
     read(&mut resp2, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:0\r\n").unwrap();
+
     let verbatim = format!("txt:{info}");
     read(&mut resp3, Query::Info, &format!("={}\r\n{verbatim}\r\n", verbatim.len())).unwrap();
     read(&mut resp3, Query::AppendFsync, "%1\r\n+appendfsync\r\n$6\r\nalways\r\n").unwrap();
     read(&mut resp3, Query::Sentinels, "*2\r\n+__sentinel__:hello\r\n:0\r\n").unwrap();
+
     rest.read_rest(Query::Info, format!(r#"{{"result":{info:?}}}"#).as_bytes()).unwrap();
     rest.read_rest(Query::AppendFsync, br#"{"result":["appendfsync","always"]}"#).unwrap();
     rest.read_rest(Query::Sentinels, br#"{"result":["__sentinel__:hello",0]}"#).unwrap();
+
     text.read_text(Query::Info, info.as_bytes());
     text.read_text(Query::AppendFsync, b"always");
     text.read_text(Query::Sentinels, b"0");
+
     assert_eq!([resp2, resp3, rest], [text; 3], "{info}");
     text
 }
@@ -43,6 +49,8 @@ fn concerns(settings: Settings) -> Vec<SettingsIssue> {
 fn each_unsafe_or_weak_setting_is_reported() {
     let good = settings_of(GOOD);
     assert_eq!((concerns(good), good.is_durable(), good.may_fail_over()), ([].into(), true, false));
+
+    // Each case replaces `from` with `to` in the safe reply, which must cause exactly `issue`.
     for (from, to, issue, refused) in [
         ("role:master", "role:slave", SettingsIssue::Replica, true),
         ("role:master", "redis_mode:sentinel", SettingsIssue::Sentinel, true),
@@ -104,6 +112,8 @@ fn a_valkey_sentinel_is_refused() {
 #[test]
 fn hidden_settings_are_a_warning() {
     let mut settings = Settings::default();
+
+    // The server refuses every query, or gives an empty reply.
     for &query in QUERIES {
         for reply in ["-NOPERM no\r\n", "-ERR unknown command\r\n", "*0\r\n", "$-1\r\n"] {
             read(&mut settings, query, reply).unwrap();
@@ -118,6 +128,8 @@ fn hidden_settings_are_a_warning() {
             && !settings.is_durable()
             && settings.may_fail_over()
     );
+
+    // Each reply that the server then gives replaces a warning with more specific ones.
     settings.read_text(Query::Info, GOOD.as_bytes());
     assert_eq!(concerns(settings), [SettingsIssue::SyncHidden, SettingsIssue::SentinelsHidden]);
     settings.read_text(Query::AppendFsync, b"everysec");

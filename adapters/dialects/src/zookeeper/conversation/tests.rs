@@ -14,14 +14,19 @@ const RENEW: RequestKind = RequestKind::Renew { nonce: NONCE, term: TTL };
 const RELEASE: RequestKind = RequestKind::Release { nonce: NONCE };
 const WATCH: RequestKind = RequestKind::Watch { nonce: NONCE };
 
+/// The path of the attempt's queue entry, without its sequence number.
 const PREFIX: &str = "/a/_c_abababab-abab-abab-abab-abababababab-lock-";
+/// The name of the attempt's own entry, which has the sequence number 5.
 const OWN: &str = "_c_abababab-abab-abab-abab-abababababab-lock-0000000005";
+/// Another client's entry, which is ahead in the queue.
 const BEFORE: &str = "x__lock__0000000004";
+/// The response that creates `OWN`. Its `czxid` becomes the token.
 const CREATED: Answer<'_> =
     Answer::Created { number: 5, stat: Stat { czxid: 34, ephemeral_owner: SESSION.id } };
 const OTHER_SESSION: Stat = Stat { czxid: 33, ephemeral_owner: 78 };
 const NO_NODE: Answer<'_> = Answer::Error(ErrorCode::NO_NODE);
 const NO_AUTH: Answer<'_> = Answer::Error(ErrorCode(-102));
+/// The error `ConnectionLoss`.
 const LOST: Answer<'_> = Answer::Error(ErrorCode(-4));
 const EXPIRED: Answer<'_> = Answer::Error(ErrorCode::SESSION_EXPIRED);
 
@@ -29,6 +34,7 @@ fn token() -> Token {
     Token::new(34).unwrap()
 }
 
+/// Returns the state of an attempt whose entry `OWN` is in the queue.
 fn placed() -> Attempt {
     Attempt::Placed { number: 5, token: token() }
 }
@@ -82,13 +88,15 @@ fn missing_container_is_created() {
     assert_eq!(sent, [&create, "MakeFolder /a", &create, "List /a"]);
     assert_eq!(step, granted(Promise::Term(TTL)));
 
+    // If the container keeps vanishing, the request fails after a limited number of rounds.
     let forever: Vec<_> = [NO_NODE, Answer::Done].repeat(usize::from(MAX_ROUNDS));
     let (_, step, conversation) = run(Attempt::Fresh, ENQUEUE, &forever);
     assert_eq!(step, done(Err(DialectError::Vanishing)));
     assert_eq!(conversation.attempt(), Attempt::Fresh);
 }
 
-/// S10: a retry after a lost response finds the attempt's entry, and creates no second one.
+/// A request without a response may still have taken effect (S10). The retry therefore finds the
+/// attempt's entry, and creates no second one.
 #[test]
 fn unresolved_entry_is_found_by_its_nonce() {
     let (_, _, conversation) = run(Attempt::Fresh, ENQUEUE, &[]);
@@ -110,6 +118,8 @@ fn earlier_entry_is_confirmed_by_a_write() {
     let (sent, step, _) = run(placed(), ENQUEUE, &[Answer::Done, children]);
     assert_eq!(sent, [format!("Check /a/{OWN}"), "List /a".into()]);
     assert_eq!(step, granted(Promise::Term(TTL)));
+
+    // If the write shows that the entry is gone, a new one is created.
     let (sent, ..) = run(placed(), ENQUEUE, &[NO_NODE]);
     assert_eq!(sent.last(), Some(&format!("Create {PREFIX}")));
 }
@@ -122,7 +132,8 @@ fn unresolved_entry_is_created_if_missing() {
     }
 }
 
-/// CURATOR-696: such a node disappears with its session, so no grant may rely on it.
+/// An entry of an older session disappears with that session, so no grant may rely on it. Apache
+/// Curator had this bug (CURATOR-696).
 #[test]
 fn entry_of_an_older_session_is_not_reused() {
     let older = Answer::Exists(Some(OTHER_SESSION));
@@ -135,6 +146,7 @@ fn entry_of_an_older_session_is_not_reused() {
     assert_eq!(conversation.attempt(), Attempt::Unresolved);
 }
 
+// `Promise::Place` means that the grant lasts as long as the queue entry, and has no new TTL.
 #[test]
 fn a_claim_grants_the_place_if_it_is_first() {
     for (answer, expected) in [

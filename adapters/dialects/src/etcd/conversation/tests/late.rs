@@ -1,4 +1,5 @@
-//! S47 on etcd, with a driver that reports failures as the C library does.
+//! Checks on a model of etcd that an acquire never frees a later grant (S47), even if its requests
+//! arrive late. The driver reports failures as the C library does.
 #![allow(clippy::wildcard_enum_match_arm, reason = "helpers of tests are tests")]
 
 use core::mem::discriminant;
@@ -20,14 +21,16 @@ fn a_queueing_client_never_frees_its_later_grant() {
     simulate(&clients(), Waiting::Queue);
 }
 
-/// A writer and a reader, with and without another program's key at the head of the lock's range.
+/// Returns a writer and a reader, each with and without another program's key at the start of the
+/// lock's key range.
 fn clients() -> Vec<Client> {
-    let mut with_stranger = Etcd::default();
-    with_stranger.put(b"jobs/config");
+    let mut with_foreign_key = Etcd::default();
+    with_foreign_key.put(b"jobs/config");
     let both_modes = |etcd: Etcd| [false, true].map(|shared| Client { etcd: etcd.clone(), shared });
-    [Etcd::default(), with_stranger].into_iter().flat_map(both_modes).collect()
+    [Etcd::default(), with_foreign_key].into_iter().flat_map(both_modes).collect()
 }
 
+/// The model of etcd, and whether the client under test is a reader.
 #[derive(Clone, Debug)]
 struct Client {
     etcd: Etcd,
