@@ -79,8 +79,8 @@ async fn semaphore_locks(
     known: &Holders,
 ) -> Result<Vec<LockStatus>, StoreError> {
     let Some(mut locks) = list_briefly(&**store, &[name.as_bytes(), b"~"].concat()).await else {
-        // The store cannot list the names, so each queue costs a request. Read the queues only in a
-        // store with TTLs, and only if a semaphore may be in use.
+        // The store could not list the names within `MAX_PAGES`, so each queue costs a request.
+        // Read the queues only in a store with TTLs, and only if a semaphore may be in use.
         let Guarantees { sharing, tenancy, .. } = *store.guarantees();
         let reads_queues =
             tenancy == Tenancy::Term && (sharing == Sharing::None || !known.is_empty());

@@ -80,7 +80,8 @@ impl Search<'_> {
     }
 
     /// Keeps retrying the hosts that have failed, because a silent host may be a dead primary whose
-    /// standby is being promoted. Gives up early after a refusal that no failover will cure.
+    /// standby is being promoted. The silent host may also just be slow, so a refusal that no
+    /// failover will cure ends the search only after a short wait.
     async fn retry_failed(&self) -> Option<Login> {
         let started = Instant::now();
         loop {
@@ -134,7 +135,8 @@ fn of_all_hosts(errors: &[StoreError]) -> StoreError {
     else {
         return StoreError::not_sent("the address has no host");
     };
-    // If the hosts failed in different ways, report a failure that can be retried.
+    // If the hosts failed in different ways, report a failure that can be retried: a host that is
+    // down may accept the login later.
     let unanimous = errors.iter().all(|other| other.failure() == error.failure());
     let failure = if unanimous { error.failure() } else { Failure::NotSent };
     let all = StoreError::new(failure, text).with_kind(error.kind());

@@ -21,7 +21,8 @@ const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"
 /// The AWS variables, and the sections of both files by their normalised headers.
 pub(crate) struct Settings {
     pub(crate) variables: Variables,
-    /// The config file. Its profiles include the credentials file's settings, except for the keys.
+    /// The config file. Its profiles include the credentials file's settings, except for the access
+    /// keys.
     config: BTreeMap<String, Section>,
     credentials: BTreeMap<String, Section>,
     /// Each file's path, with the reason if it could not be read.

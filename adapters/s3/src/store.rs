@@ -8,7 +8,8 @@ use tenure_support::record::{Backend as _, RecordStore, probe};
 
 use crate::bucket::Bucket;
 
-/// The domains of Tigris, an S3-compatible service with weaker conditional writes.
+/// The domains of Tigris, an S3-compatible service that by default checks conditions only within
+/// one region.
 const TIGRIS: [&str; 3] = [".t3.storage.dev", ".t3.storageapi.dev", ".tigris.dev"];
 
 /// A store that keeps each lock as an object in S3 or a compatible service. Clones share up to four

@@ -123,7 +123,8 @@ pub(crate) async fn check_one_server(
     }
 }
 
-/// Returns the number of voting servers, or `None` if the configuration is not readable.
+/// Returns the number of voting servers, which is 0 for a standalone server, or `None` if the
+/// configuration is not readable.
 ///
 /// # Errors
 ///

@@ -1,4 +1,5 @@
-//! Queries a server's version and timeout settings without a client session.
+//! Queries a server's version and timeout settings without the client library. It opens and closes
+//! two probe sessions to learn the limits of a session's timeout.
 
 use std::time::Duration;
 

@@ -93,8 +93,8 @@ impl Cron {
             }
         }
 
-        // A day must normally match only one of the two day fields. But Vixie cron requires both if
-        // either starts with `*`, which includes `*/2`.
+        // It is normally enough that a day matches either of the two day fields. But Vixie cron
+        // requires both if either starts with `*`, which includes `*/2`.
         let both_days = day.starts_with('*') || weekday.starts_with('*');
         let parser = CronParser::builder().dom_and_dow(both_days).build();
         // Kubernetes requires both only if one has a `*` that leaves out no day.

@@ -43,8 +43,8 @@ impl Calendar {
         Some(system_time(self.last_by(time)?)?..system_time(self.first_after(time)?)?)
     }
 
-    /// Returns the second firing after the end of the period of `time`. A job that is recorded as
-    /// done beyond this point indicates a wrong clock.
+    /// Returns the second firing after the end of the period of `time`. A later record is wrong: a
+    /// clock was wrong, a `--due` was in the future, or the period was shortened.
     pub(crate) fn horizon(&self, time: SystemTime) -> Option<SystemTime> {
         let end = timestamp(self.period(time)?.end)?;
         system_time(self.first_after(self.first_after(end)?)?)

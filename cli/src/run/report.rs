@@ -375,7 +375,8 @@ impl Report {
         self.warning("released", fields, || text.clone());
     }
 
-    /// Reports a token lower than an earlier one. `file` keeps the highest token from run to run.
+    /// Reports a token that is not above an earlier one. `file` keeps the highest token from run to
+    /// run.
     pub(super) fn token_went_back(&self, lock: &OsStr, tokens: TokenWentBack, file: Option<&Path>) {
         let fields = json!({
             "lock": lock.to_string_lossy(),

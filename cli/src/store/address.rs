@@ -16,8 +16,8 @@ use crate::{args::StoreArgs, exit::Failure, home, secrets, state};
 /// The variable that names the store. It may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
 
-/// The value of [`VARIABLE`] that a run's command gets. It hides the address, and keeps a nested
-/// `tenure` from falling back to the default store.
+/// The value of [`VARIABLE`] that a run's command gets, unless the run uses the default store. It
+/// hides the address, and keeps a nested `tenure` from falling back to the default store.
 pub(crate) const WITHHELD: &str = "withheld://";
 
 /// The options of a URL that choose among a server's stores. None is a secret.

@@ -47,8 +47,9 @@ const MAX_IDLE: usize = 2;
 ///
 /// A lock's [`family`](advisory::family) is a number derived from its key, which other locks may
 /// share. Advisory locks are reentrant within a session. So a lock is requested in a session only
-/// if that session holds no lock of the same family, and has no request for one in flight. A family
-/// stays assigned to its session until the server confirms the release, or the session ends.
+/// if that session neither holds nor may hold a lock of the same family, as after a request without
+/// a reply. A family stays assigned to its session until the server confirms the release, or the
+/// session ends.
 pub(crate) struct Pool {
     address: Address,
     runtime: Handle,

@@ -187,7 +187,8 @@ impl Watched {
     /// command's exit code.
     fn supervise(&mut self, parent: &mut Parent, wakeup: &Wakeup) -> std::io::Result<u8> {
         loop {
-            // Send TERM when the grace period begins, and leave the loop to kill at the deadline.
+            // Send TERM when the grace period begins, and leave the loop to kill at `kill_at`,
+            // which is before the lease's deadline.
             let now = SystemClock::default().now();
             if now >= self.limits.term_at.min(self.limits.kill_at) && self.state != State::Stopping
             {

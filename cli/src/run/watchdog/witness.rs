@@ -129,7 +129,7 @@ fn wait_for_exit(process: Pid) -> Option<i32> {
     }
 }
 
-/// The witness's exit code if it has received a termination signal.
+/// The witness's exit code if it has received a HUP, INT or QUIT. A TERM does not count.
 const SIGNALLED: i32 = 1;
 
 /// In the witness, the descriptor to which its signal handler reports.
