@@ -105,11 +105,11 @@ pub enum Reply {
         /// See [`NotYet`](Self::NotYet).
         retry_after: Option<Duration>,
     },
-    /// The attempt is in the queue, but is not first yet. Answers `Claim`.
+    /// The attempt is in the queue, but cannot have the lock yet. Answers `Claim`.
     NotYet {
         /// The longest time to wait before asking again. `Some` means that the store sends a hint
-        /// unprompted when the attempt is first, although the hint may be lost. `None` means that
-        /// it does not, so the machine watches and polls.
+        /// unprompted when the lock can be claimed, although the hint may be lost. `None` means
+        /// that it does not, so the machine watches and polls.
         retry_after: Option<Duration>,
     },
     /// The lease or the queue entry was extended for another `term`. Answers `Renew`.

@@ -46,7 +46,8 @@ impl Reserver {
     /// Starts the wait of an [`Input::Acquire`](crate::Input::Acquire) for the exclusive `lock`.
     ///
     /// Returns `None` if the wait ignores reservations. That is so if it tries only once, or if
-    /// releases do not wake it. It is also so for a turnstile or a semaphore's slot.
+    /// releases do not wake it. It is also so for a turnstile or a semaphore's slot, because
+    /// another lock already orders their waiters.
     #[must_use]
     pub fn new(
         now: Instant,

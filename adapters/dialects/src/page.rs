@@ -19,8 +19,8 @@ pub enum Change<'a> {
     Record(Nonce, Token, &'a [u8]),
     /// Publishes a value, unless a later edition is published.
     Publish(Leader, &'a [u8]),
-    /// Erases the record and the value of a nonce. Unlike the other changes, it takes effect only
-    /// after the grant has ended.
+    /// Erases the record and the value of a nonce. Unlike the other changes, it does nothing unless
+    /// the grant has already ended.
     Erase(Nonce),
     /// Replaces a grant that can be taken over. If `nonce` has done so already, it only returns its token.
     /// On Redis, it also erases the old grant's record and value.

@@ -200,7 +200,7 @@ impl<const N: usize> Quorum<N> {
             return self.not_granted(round, tally);
         }
 
-        // A majority has granted the lock, but none can accept the guessed token.
+        // A majority has granted the lock, but too few nodes can accept the guessed token.
         let accepted_at_most = tally.accepted.saturating_add(tally.pending);
         if tally.locked >= Self::MAJORITY && accepted_at_most < Self::MAJORITY {
             self.raise(round, min_ttl);

@@ -236,7 +236,7 @@ impl Conversation {
         Some(self.send(Stage::Counting { token, verify }, count))
     }
 
-    /// Reports the grant. Its TTL counts from the first HTTP request of the acquire.
+    /// Reports the grant. Its TTL counts from the first send of the nonce, even in a retry (D2).
     fn granted(&self, token: Token) -> Step {
         let promise = Promise::Term(Duration::from_secs(self.seconds));
         Step::Done(Ok(Reply::Granted { nonce: self.nonce, token, promise }))

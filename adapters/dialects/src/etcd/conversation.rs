@@ -1,7 +1,8 @@
 //! Executes one lock request as a series of etcd operations.
 //!
-//! Each attempt puts one key in the lock's queue, and the first key holds the lock. In this file,
-//! *lease* means etcd's own lease object, which deletes its keys when it expires.
+//! Each attempt puts one key in the lock's queue, and the first key holds the lock. A reader's key
+//! also holds it if no earlier key is exclusive. In this file, *lease* means etcd's own lease
+//! object, which deletes its keys when it expires.
 
 use core::time::Duration;
 

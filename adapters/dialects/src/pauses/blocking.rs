@@ -10,8 +10,9 @@ use super::{Action, Options};
 /// The pause between two calls of the user's callback.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// How long a side may make no progress before it counts as blocked. A fenced transaction waits
-/// longer than this for a row lock before it retries, and its retry would look like progress.
+/// How long a side may make no progress, beyond the time of the slowest step, before it counts as
+/// blocked. A fenced transaction waits longer than this for a row lock before it retries, and its
+/// retry would look like progress.
 const DEFAULT_BLOCKED_AFTER: Duration = Duration::from_millis(500);
 
 /// The cap on the time counted for one wait. A longer wait means that the whole process stalled.

@@ -1,8 +1,9 @@
 //! Batched acquires and releases on a single server: one script, with a separate result for each.
 //!
-//! Send a batch only to [a single server](super::settings::Settings::is_single_server). Behind a
-//! sharding proxy, the script would run on the shard of the token counter, and grant locks that are
-//! held on another shard.
+//! Send a batch only on a connection whose self-check has shown
+//! [a single server](super::settings::Settings::is_single_server). Behind a sharding proxy, the
+//! script would run on the shard of the token counter, and grant locks that are held on another
+//! shard.
 
 use tenure_core::{RequestKind, Seniority};
 

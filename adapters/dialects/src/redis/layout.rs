@@ -1,7 +1,8 @@
 //! The names of Tenure's keys, and their hash slots in a Redis cluster.
 //!
 //! A script may only use keys of one slot. A key's slot is the CRC16 of its *hash tag*, the text
-//! between braces. To put its own keys in a lock's slot, Tenure computes a tag for that slot.
+//! between braces, modulo 16384. A key without a tag is hashed as a whole. To put its own keys in a
+//! lock's slot, Tenure computes a tag for that slot.
 
 use super::Arg;
 

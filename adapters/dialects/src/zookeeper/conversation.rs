@@ -1,7 +1,7 @@
 //! Executes one lock request as a series of ZooKeeper operations.
 //!
 //! A lock is a queue of *entries*, which are ephemeral nodes under the lock's container node. The
-//! first entry holds the lock.
+//! first entry holds the lock. A reader's entry also holds it if no earlier entry is exclusive.
 
 use core::time::Duration;
 
@@ -138,7 +138,8 @@ enum Stage {
     Identifying {
         number: i32,
     },
-    /// Checks with a write that an earlier entry still exists. A read would not prove the TTL.
+    /// Checks with a write that the attempt's own entry still exists. A read would not prove the
+    /// TTL.
     Confirming,
     /// Lists the entries, to find the attempt's position in the queue.
     Ranking,

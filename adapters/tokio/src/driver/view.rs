@@ -143,8 +143,8 @@ impl LeaseView {
     }
 
     /// Sleeps until it is time to check the lease again, in case the runtime that renews it is
-    /// blocked or gone. This is not needed for a lease on Tenure's thread, whose callers may have
-    /// no timers.
+    /// blocked or gone. Tenure's thread is never blocked or gone, and its callers may have no
+    /// timers, so for a lease on that thread this never returns.
     async fn own_timer(&self, lead: Duration) {
         if self.context().background {
             return pending().await;

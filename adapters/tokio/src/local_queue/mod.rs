@@ -1,5 +1,5 @@
 //! The local queue, in which the exclusive waiters of one process line up for a lock. It is used
-//! with stores that have no queue of their own.
+//! with stores that run on Tenure's thread and have no queue of their own.
 //!
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).

@@ -1,7 +1,8 @@
 //! A permit's slot as an ordinary lock, on stores that cannot take a whole permit in one request.
 //!
-//! A long waiter also acquires the semaphore's *queue*, a separate lock, so that only its holder
-//! keeps asking for slots. In the methods here, `first` is the slot to try first.
+//! A long waiter also acquires the semaphore's *queue*, a separate lock, and then waits for a slot.
+//! Until it has the queue, it tries the slots only once per TTL. In the methods here, `first` is
+//! the slot to try first.
 
 use std::{
     future::poll_fn,

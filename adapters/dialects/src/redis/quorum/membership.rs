@@ -2,7 +2,8 @@
 //!
 //! A *node* is a server that belongs to a quorum. An empty server (`Vacant`) is first marked with a
 //! node ID (`Forming`), and is then allowed to vote (`Seated`). A *census* reads this state from
-//! one server. The script `SEAT` enables a server's vote, and `UNSEAT` removes it.
+//! one server. The script `SEAT` enables a server's vote, and `UNSEAT` deletes the node's ID and
+//! token counters, which ends its vote.
 
 use tenure_core::{Nonce, Token};
 

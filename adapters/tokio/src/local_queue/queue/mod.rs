@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// How many grants are rushed after a caller has given up between its grant and its guard, which is
-/// a sign of overload (L15). A *rushed* grant skips optional round trips, and passes over
+/// a sign of overload (L15). A *rushed* grant does not wait for optional requests, and passes over
 /// multi-locks that are short of time.
 ///
 /// The rush must end so that those multi-locks are served again. A lasting overload therefore
