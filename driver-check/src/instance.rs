@@ -63,8 +63,8 @@ impl Instance {
         self.links.clear();
     }
 
-    /// Returns what the process has done since the last call. The proxy must not have run since
-    /// `now`.
+    /// Returns what the process has done since the last call. Read `now` after the proxy last
+    /// forwarded data, so that no event is later than it.
     pub(crate) fn poll(&mut self, now: Millis) -> io::Result<Vec<Event>> {
         if self.exited.is_some() {
             return Ok(Vec::new());

@@ -38,7 +38,7 @@ struct Waiter<T> {
 }
 
 impl<T> Waiter<T> {
-    /// Returns the ID of its reservations, unless it makes none.
+    /// Returns the waiter's reservation ID, or `None` if it never reserves.
     fn id(&self) -> Option<u64> {
         self.notices.seniority().map(|seniority| seniority.id)
     }

@@ -87,7 +87,7 @@ impl LockContext {
         Self { store, name, config, background, options, highest_token: AtomicU64::new(0) }
     }
 
-    /// Returns the context of a lock that this one needs for its work, with the same timing.
+    /// Returns the context of an auxiliary lock, such as a turnstile or a slot, with the same timing.
     pub(crate) fn derive(&self, store: Arc<dyn Store>, name: LockName, options: Options) -> Self {
         Self::new(store, name, self.config, self.background, Some(Box::new(options)))
     }
@@ -100,9 +100,9 @@ impl LockContext {
         self.options.as_ref()?.parent.as_deref()
     }
 
-    /// Returns whether a lease of `other`, which has the same name, can serve as one of this lock
-    /// (S46). Two wrappers of one store may treat a request differently, so they do not count as
-    /// equal.
+    /// Returns whether a lease that was acquired through `other`, which has the same name, can be
+    /// given to a caller of this lock (S46). Two wrappers of one store may treat a request
+    /// differently, so they do not count as equal.
     pub(crate) fn has_settings_of(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.store, &other.store)
             && self.config == other.config

@@ -49,8 +49,8 @@ impl MultiGuard {
         self.detach_in_place().await
     }
 
-    /// For the bindings, where a lease stays held after an error. After a success the guard must be
-    /// dropped, because it does not report the end of its lease.
+    /// Like `detach`, but keeps the lease after an error, as the bindings need. After a success the
+    /// guard must be dropped, because it does not report the end of its lease.
     #[doc(hidden)]
     pub fn detach_in_place(&self) -> impl Future<Output = Result<Ticket, StoreError>> + use<> {
         let lease = match self.holdings() {

@@ -1,5 +1,5 @@
 //! Acquires that respect and make reservations, which are long waiters' claims to the next grant. A
-//! waiter's [`Seniority`] is its ID and how long it has waited, and that type has the rules.
+//! waiter's [`Seniority`] is its ID and how long it has waited. That type says when it may reserve.
 //!
 //! A reservation is the key `__tenure:1:next:KEY`, or in a cluster `__tenure:1:next:{tag}:KEY`, where
 //! `KEY` is the lock's key. Its value is the waiter's ID in 16 hexadecimal digits, a space, and the age
@@ -17,11 +17,11 @@ use super::{
     conversation::{lock_key, start_command, time_to_live},
 };
 
-/// Stands for a cancellation, which is answered like a release.
+/// Stands for a cancellation, which is answered like a release. Its nonce is never sent.
 pub(super) const CANCEL: RequestKind = RequestKind::Release { nonce: Nonce::from_bytes([0; 16]) };
 
-/// Starts a waiter's `request`. An `Acquire` asks for `lock`, and an `Unwatch` cancels the waiter's
-/// reservation. Any other request is as in [`start`](super::start).
+/// Starts a waiter's `request`. An `Acquire` tries `lock` and may reserve it, and an `Unwatch`
+/// cancels the waiter's reservation. Any other request is as in [`start`](super::start).
 ///
 /// Pass each command through [`Namespace::apply`], as usual.
 #[must_use]

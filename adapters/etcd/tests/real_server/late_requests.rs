@@ -67,6 +67,7 @@ fn assert_harmless(server: &Server, request: RequestKind, late: &[Operation<'_>]
     grant(Ok(run(server, request)));
     for operation in late {
         post(server, operation);
+        // The key is named after the lease of attempt 1, in hexadecimal.
         assert_eq!(keys(server, "nightly"), ["nightly/101010101010101"], "after {operation:?}");
     }
 }

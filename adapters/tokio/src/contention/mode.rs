@@ -4,7 +4,7 @@ use tenure_core::{Turnstile, Waiting};
 
 use crate::context::LockContext;
 
-/// What a waiter asks for. Readers have a queue of their own.
+/// What a waiter asks for. Readers do not use the local queue, but a separate one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
     /// An exclusive lock that takes no turnstile.
@@ -15,8 +15,8 @@ pub(crate) enum Mode {
 }
 
 impl Mode {
-    /// Returns whether the waiters for `lock` share one attempt, and its holders are announced to
-    /// them.
+    /// Returns whether this process's waiters for `lock` share one attempt, and are told when a
+    /// local caller holds the lock.
     pub(crate) fn uses_local_queue(self, lock: &LockContext) -> bool {
         matches!(lock.config.waiting(), Waiting::Poll | Waiting::PollAndWatch | Waiting::Block)
             && self != Self::Reader

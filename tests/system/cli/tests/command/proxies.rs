@@ -11,6 +11,7 @@ use crate::{sql_clients::succeed, support::Home};
 fn jobs_run_through_pgpool_and_leave_no_backend_behind() {
     let primary = postgres::start(&[]).unwrap();
     let standby = postgres::standby_of(&primary).unwrap();
+    // Each number is the backend's share of the reads, so all reads go to the standby.
     let primary_backend = (&primary, 0);
     let standby_backend = (&standby, 1);
     for backends in [[primary_backend, standby_backend], [standby_backend, primary_backend]] {
