@@ -1,4 +1,4 @@
-//! The result codes that every function returns, and their descriptions.
+//! The result codes that the functions return, and their descriptions.
 
 use core::ffi::{CStr, c_char};
 

@@ -85,7 +85,7 @@ pub(crate) fn missing_linker() -> Option<String> {
 }
 
 /// Returns whether the compiler in use has a target. This asks the compiler instead of rustup,
-/// which may not have installed it.
+/// because it may not be one of rustup's.
 pub(crate) fn has_target(target: &str) -> bool {
     let mut rustc = command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     let printed = rustc.args(["--print=target-libdir", "--target", target]).output();

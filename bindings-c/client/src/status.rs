@@ -1,4 +1,4 @@
-//! The status codes that every function returns.
+//! The status codes that the functions return.
 
 use std::ffi::{CStr, c_char};
 

@@ -78,8 +78,8 @@ pub(super) fn linked_statically() -> Result<()> {
     Ok(())
 }
 
-/// Runs the core cases on the stores that [`shared`] leaves out. This uses the static library, to
-/// check that the linker keeps the code of every store.
+/// Runs the core cases on some stores that [`shared`] leaves out. This uses the static library,
+/// from which a linker takes only the objects that something refers to.
 pub(super) fn on_more_stores() -> Result<()> {
     let libraries = pkg_config_static(&["tenure-client"])?;
     let behaviour = compiled("gcc", &[&C[..], &SANITISED].concat(), BEHAVIOUR, &libraries)?;

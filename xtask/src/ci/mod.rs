@@ -1,6 +1,6 @@
 //! The CI tier: one build of the workspace, and then its tests and all other checks as jobs.
 //!
-//! The *quick* tests are those that need no server. `.ci/run` runs them first, in a separate
+//! The *quick* tests are a subset that needs no server. `.ci/run` runs them first, in a separate
 //! process, and both processes share one allowance of [flaky] tests.
 
 mod binaries;

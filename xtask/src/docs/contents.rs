@@ -21,8 +21,8 @@ enum Line {
 
 impl Contents {
     /// Reads `docs/SUMMARY.md`, and adds the unlisted pages among `files`. Such a page goes below
-    /// its folder's README if that is listed, and otherwise into a last group. A page under `docs`
-    /// that would go into the last group is an error.
+    /// its folder's README if that is listed and is not `docs/README.md`, and otherwise into a last
+    /// group. A page under `docs` that would go into the last group is an error.
     pub(super) fn read(files: &BTreeSet<String>) -> Result<Self> {
         let text = fs::read_to_string(root().join(SUMMARY))?;
         let listed = Self(text.lines().map(Line::parse).collect());

@@ -1,5 +1,5 @@
 //! Measures how fast one lock passes between clients that all want it. It compares Tenure with
-//! other libraries, and with a baseline: the fastest lock that each server allows.
+//! other libraries. On Redis and PostgreSQL there is also a baseline: the server's simplest lock.
 //!
 //! Each argument is `PART=URL`. The parts are `fair-queue` (on Redis), `advisory` (on PostgreSQL),
 //! `redis`, `postgres`, `etcd` and `zookeeper`. The output is a Markdown table.

@@ -1,4 +1,4 @@
-//! The baselines: the simplest lock that each server offers, without Tenure.
+//! The baselines: the simplest locks that Redis and PostgreSQL offer, without Tenure.
 
 use anyhow::{Context as _, Result};
 use redis::{AsyncConnectionConfig, Client, aio::MultiplexedConnection, cmd};

@@ -3,7 +3,8 @@
 //!
 //! The *record* is a fence whose token is a time in seconds, before which all runs are done. A run
 //! must be due exactly if it is not scheduled before the record (S42), a success must raise the
-//! record (S40), and a skip may be silent only if the run's own period is done (S43).
+//! record (S40), and a skip must be silent exactly if the record is the end of the run's own period
+//! (S43). That last rule is not checked for `at_least`, which has no fixed periods.
 
 use std::time::Duration;
 

@@ -67,7 +67,7 @@ pub(crate) struct Plan {
     pub(crate) members: Vec<(&'static str, Mode)>,
     pub(crate) company: Company,
     /// Whether it takes a permit in one request. Otherwise it takes the slot and the shared hold in
-    /// separate requests.
+    /// separate requests, like a client of an earlier release.
     pub(crate) whole_permits: bool,
     /// The TTL of its leases.
     pub(crate) term: Micros,

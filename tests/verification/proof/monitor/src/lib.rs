@@ -150,7 +150,7 @@ impl Monitor {
             return Ok(());
         }
 
-        // No lease with a TTL is held, so no event may report a deadline.
+        // No lease with a TTL is held, so only a session lock's `Stopping` may report a deadline.
         let (rule, is_allowed) = match report {
             Report::Acquired { .. } => ("acquired", false),
             Report::Recovered { .. } => ("recovered", false),

@@ -7,8 +7,8 @@
 use super::*;
 use tenure_core::{NodeRequest, Promise};
 
-/// The classes of requests. A machine may have only one request that sets a TTL, one claim and one
-/// watch in flight (C2).
+/// The classes of requests. For each site and nonce, at most one request that sets a TTL, one claim
+/// and one watch may be in flight (C2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
     /// A request that takes or renews a lock or a queue entry.

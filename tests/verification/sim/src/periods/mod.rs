@@ -1,8 +1,9 @@
 //! Simulates several hosts that start the same scheduled job. The job must run exactly when it is
-//! due (S40, S42), and must not be skipped silently (S43).
+//! due (S40, S42), and a skip must cause a warning except in the documented cases (S43).
 //!
 //! The hosts share a *record*: a time before which all runs are done. A *period check* reads it
-//! before the job and raises it afterwards. An *old client* is an earlier release of Tenure.
+//! before the job and raises it after a success, or before the job with `no_retry` or `at_least`.
+//! An *old client* is an earlier release of Tenure.
 //!
 //! Each start is a process with a real `Lease` and a real `PeriodCheck`, or the check of an old
 //! client. The record is a real `Fence`. Clocks are skewed, processes crash and pause, jobs fail or

@@ -2,7 +2,8 @@
 //!
 //! A *run* is one start of the program. The shared *record* is a time before which all runs are
 //! done. A job must not start if its scheduled time is before the record (S40), must start
-//! otherwise (S42), and may be skipped without a warning only if its own period is done (S43).
+//! otherwise (S42), and may be skipped without a warning only in the cases that
+//! `reason_for_silence` lists (S43). In some of them the job has not run.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Checks the results of failed waits: `Busy` is reported only if the lock was taken, an outage is
-//! reported as a failure (L16), and a wait ends at its timeout (C5).
+//! Checks the results of failed waits: `Busy` is reported only if the lock was taken or reserved,
+//! an outage is reported as a failure (L16), and a wait ends at its timeout (C5).
 
 use std::ops::Range;
 
