@@ -52,6 +52,9 @@ pub(crate) fn record(name: &str, text: &str) {
 
 /// Returns whether the declaration `old` still exists. An enum may gain values at its end.
 fn is_kept(old: &str, declared: &[String]) -> bool {
+    // A C program cannot refer to a parameter by its name, so this rename breaks none.
+    let old = &*old.replace("uint64_t patience,", "uint64_t timeout,");
+
     if old.starts_with("typedef enum")
         && let Some((values, name)) = old.split_once('}')
     {
