@@ -73,9 +73,8 @@ impl<'a> Command<'a> {
     #[inline(never)]
     fn from_slices(script: Script, keys: &[Arg<'a>], args: &[Arg<'a>]) -> Self {
         let mut rest = [Arg::borrowed(b""); MAX_PARAMS];
-        for (slot, arg) in rest.iter_mut().zip(keys.iter().chain(args)) {
-            *slot = *arg;
-        }
+        // As a `for` loop, this compiles to `memmove`, which costs firmware 1.6 KiB of flash.
+        rest.iter_mut().zip(keys.iter().chain(args)).for_each(|(slot, arg)| *slot = *arg);
         let verb = Verb::Run { script, keys: u8::try_from(keys.len()).unwrap_or(0) };
         Self { verb, rest, len: keys.len().saturating_add(args.len()) }
     }
