@@ -38,4 +38,4 @@ impl Recipe for Cosmos {
 }
 
 /// The file in the server's folder that holds `cosmos.cjs`, a workaround for a bug of the emulator.
-const PATCH_FILE: &str = "mended.cjs";
+const PATCH_FILE: &str = "patch.cjs";
