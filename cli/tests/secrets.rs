@@ -32,7 +32,7 @@ fn a_password_in_the_store_url_is_never_shown() {
             format!("BlobEndpoint=http://127.0.0.1:1/a;AccountKey={password};Container=locks"),
         ];
 
-        // Pass each address to one subcommand with `--store`, or sometimes in the variable.
+        // Pass each address to one subcommand as an argument, or sometimes in `TENURE_STORE`.
         for (index, url) in urls.chain(strings).enumerate() {
             let commands = leaks::with_store(&url);
             let output = match commands.get((index + round) % (commands.len() + 2)) {

@@ -27,8 +27,9 @@ const FIRST_PERIOD_START: u64 = 1_600_000_000;
 /// How late each machine's clock is. They differ by up to a quarter of a period.
 const SKEWS_MS: [u64; 5] = [0, 250, 500, 750, 1_000];
 
-/// The outcomes of the successive attempts in a period, with one entry for each period. `killed`
-/// dies before it finishes, and `unrecorded` dies between finishing and recording its success.
+/// The outcomes of the successive attempts in a period. The periods cycle through these entries.
+/// `killed` dies before it finishes, and `unrecorded` dies between finishing and recording its
+/// success.
 const OUTCOMES: [&str; 7] = [
     "success",
     "failure success",

@@ -73,7 +73,8 @@ fn break_frees_exactly_one_permit() {
     let message = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
     assert!(message.contains("--token 1 --slot 1 n") && !message.contains("s3cr3t"), "{message}");
 
-    // With a slot, it frees that permit and leaves the other.
+    // Token 2 belongs to a shared hold, not to a slot, so it frees nothing. With `--slot`, token 1
+    // frees that permit and leaves the other.
     assert_eq!(tenure("tenure break n --token 2").status.code(), Some(exit::STALE));
     assert!(tenure("tenure break n --token 1 --slot 1").status.success());
     let status = stdout(&tenure("tenure status n"));

@@ -1,5 +1,5 @@
-//! Runs the cron, systemd and container recipes as the guide prints them. `tests/system/guide` runs its
-//! shell blocks.
+//! Runs the cron, systemd and container recipes as the guide prints them. `tests/system/guide`
+//! runs its shell blocks.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 

@@ -57,8 +57,8 @@ impl Host {
         certificate_files::issue(self.0.folder.path());
     }
 
-    /// Checks each form of the files, a rotation of all certificates, and then one that has replaced
-    /// only the client's key.
+    /// Checks each form of the files, a rotation of all certificates, and then one that has
+    /// replaced only the client's key.
     fn survives_new_certificates(
         &self,
         url: String,
