@@ -111,8 +111,8 @@ fn a_grant_with_an_invalid_number_has_an_unknown_outcome() {
 
 #[test]
 fn a_long_message_is_shortened() {
+    // The message is cut after 500 characters, not bytes.
     let body =
-        // The message is cut after 500 characters, not bytes.
         json!({"tenure": 1, "kind": "error", "code": "x", "message": "é".repeat(501)}).to_string();
     let error = acquire(Duration::from_secs(1)).read(400, None, body.as_bytes()).unwrap_err();
     assert_eq!(error.to_string(), format!("the lock endpoint said: {}… (x)", "é".repeat(500)));

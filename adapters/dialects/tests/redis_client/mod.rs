@@ -28,8 +28,8 @@ use self::server::{Server, bulk, take_command};
 const SAFE: &str =
     "role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n";
 
-/// Plays the application and the socket for one lock. The TTL is 12 s, so requests time out after 2
-/// s and the first renewal is at 4 s.
+/// Plays the application and the socket for one lock. The TTL is 12 s, so requests time out after
+/// 2 s and the first renewal is at 4 s.
 struct Host<'a> {
     lock: Lock<&'a str>,
     now: Instant,

@@ -278,7 +278,7 @@ async fn locks_of_a_server_that_was_demoted_are_lost() {
     execute(&root, &lock, acquire(1)).await.unwrap_err();
     becomes_free(&mut admin, "a").await;
 
-    // When an acquire is refused, the connection's other holders are notified.
+    // When an acquire finds the server read-only, the connection's holders are notified.
     admin.query_drop("SET GLOBAL read_only = 0").await.unwrap();
     let answer =
         execute_with_notices(&store, &lock, acquire(2), Some(TIME_LEFT), &notices).await.unwrap();

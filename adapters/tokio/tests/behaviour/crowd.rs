@@ -171,8 +171,8 @@ async fn the_queue_empties_after_random_faults_and_pauses() {
         let waiter = async |mut random: Rng| {
             let mut attempt = pin!(acquire_and_release(world.lock("a")));
 
-            // With a chance of one in three, inject a fault and poll the acquire for up to about 8
-            // s.
+            // With a chance of one in three, inject a fault and poll the acquire for up to
+            // about 8 s.
             while random.u8(..3) == 0 {
                 let gate = Gate::new();
                 let late = Fault::HoldAnswer(gate.clone());

@@ -1,8 +1,8 @@
 //! Jobs that run once per period.
 //!
 //! A job's *record* is the time until which it counts as done, in seconds since the Unix epoch. The
-//! store keeps it as the token of the fence `job~done`. Most tests use the hourly period from 7,200
-//! s (02:00) to 10,800 s (03:00).
+//! store keeps it as the token of the fence `job~done`. Most tests use the hourly period from
+//! 7,200 s (02:00) to 10,800 s (03:00).
 
 use std::{
     collections::HashMap,

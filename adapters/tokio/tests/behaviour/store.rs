@@ -23,8 +23,8 @@ use crate::time::VirtualClock;
 pub(crate) struct TestStore {
     profile: Profile,
     guarantees: Guarantees,
-    /// Wakes the blocking acquires when the lock is released.
     state: Arc<Mutex<State>>,
+    /// Wakes the blocking acquires when the lock is released.
     freed: Arc<Notify>,
 }
 

@@ -12,8 +12,8 @@ async fn only_next_waiter_is_woken() {
     let store = store(server.port()).await;
     let lock = name("nightly");
 
-    // Attempt 1 holds the lock, and attempts 2 to 4 watch. Attempt N uses the channel at index N -
-    // 1.
+    // Attempt 1 holds the lock, and attempts 2 to 4 watch. Attempt N uses the channel at
+    // index N - 1.
     let channels: Vec<_> = (0..4).map(|_| notices()).collect();
     let (notices, mut received): (Vec<_>, Vec<_>) = channels.into_iter().unzip();
     for (attempt, notices) in (1..).zip(&notices) {
