@@ -138,7 +138,7 @@ async fn a_locked_row_causes_a_refusal_instead_of_a_hang() {
         assert!(error.to_string().contains("pg_stat_activity"), "{error}");
     }
 
-    // The short lock timeout does not stay set in the session.
+    // The release succeeds once the row is unlocked.
     tx.commit().await.unwrap();
     assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
 }
