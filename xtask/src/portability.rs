@@ -38,17 +38,19 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("portability: the command for Windows is refused", refuses_the_command);
     for name in MICROCONTROLLERS {
         report.step(&format!("portability: {name}"), || {
-            for features in
-                [&["--all-features"][..], &["--package=tenure-c", "--no-default-features"]]
-            {
-                let mut build = cargo("build", name)?;
-                // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
-                build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
-                run(build.args(CRATES).args(features))?;
-            }
-            Ok(())
+            build_no_std(name, "core", &["--package=tenure-c", "--no-default-features"])?;
+            // The dialects' feature `pauses` needs an allocator.
+            build_no_std(name, "core,alloc", &["--all-features"])
         });
     }
+}
+
+/// Builds the `no_std` crates for a microcontroller, with only these standard `libraries`.
+fn build_no_std(target: &str, libraries: &str, features: &[&str]) -> Result<()> {
+    let mut build = cargo("build", target)?;
+    // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
+    build.env("RUSTC_BOOTSTRAP", "1").arg(format!("-Zbuild-std={libraries}"));
+    run(build.args(CRATES).args(features))
 }
 
 /// Checks that a build of the command for Windows fails with one error, which names that system.
