@@ -47,6 +47,12 @@ impl Compiler {
     }
 
     pub(crate) fn subcommand(self, name: &str) -> Command {
+        self.with_libraries(name, "core")
+    }
+
+    /// Returns the cargo subcommand `name`. Debian's compiler builds the standard `libraries`
+    /// from source.
+    pub(crate) fn with_libraries(self, name: &str, libraries: &str) -> Command {
         match self {
             Self::Rustup => cargo([name]),
             Self::Distribution => {
@@ -54,7 +60,8 @@ impl Compiler {
                 // rustup and the outer cargo set the library path for the other compiler.
                 cargo.env_remove("LD_LIBRARY_PATH").env("RUSTC", "/usr/bin/rustc");
                 // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
-                cargo.env("RUSTC_BOOTSTRAP", "1").args([name, "-Zbuild-std=core"]);
+                cargo.env("RUSTC_BOOTSTRAP", "1");
+                cargo.arg(name).arg(format!("-Zbuild-std={libraries}"));
                 cargo
             }
         }
@@ -110,13 +117,15 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 /// Builds the `no_std` crates for one target.
 fn step(report: &mut Report, compiler: Compiler, target: &str) {
     report.step(&format!("cross: {target}"), || {
-        build(compiler, target, &["-p", "tenure-c", "--no-default-features"])?;
-        build(compiler, target, &["--all-features"])
+        let minimal = ["-p", "tenure-c", "--no-default-features"];
+        build(compiler.cargo(), target, &minimal)?;
+
+        // The dialects' feature `pauses` needs an allocator.
+        build(compiler.with_libraries("build", "core,alloc"), target, &["--all-features"])
     });
 }
 
-fn build(compiler: Compiler, name: &str, features: &[&str]) -> Result<()> {
-    let mut cargo = compiler.cargo();
+fn build(mut cargo: Command, name: &str, features: &[&str]) -> Result<()> {
     cargo.args(CRATES).args(["--target", name, "--locked"]).args(features);
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))
 }

@@ -98,11 +98,7 @@ fn lint(libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
 /// Returns a cargo command for cross-compiling. Debian's compiler builds the standard `libraries`
 /// from source.
 fn cross(subcommand: &str, libraries: &str) -> Command {
-    let compiler = Compiler::find();
-    let mut cargo = compiler.subcommand(subcommand);
-    if compiler == Compiler::Distribution {
-        cargo.arg(format!("-Zbuild-std={libraries}"));
-    }
+    let mut cargo = Compiler::find().with_libraries(subcommand, libraries);
     cargo.args(["--quiet", "--locked"]).env("CARGO_TARGET_DIR", target().join("lite"));
     cargo
 }

@@ -211,15 +211,11 @@ fn compile_bindgen() -> Result<()> {
 
 fn compile_module(name: &str) -> Result<()> {
     let features = if name == "tenure" { "full" } else { name };
-    let compiler = Compiler::for_wasm();
-    let mut cargo = compiler.cargo();
+    let mut cargo = Compiler::for_wasm().with_libraries("build", "core,alloc");
     cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
     cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
     let rustflags = format!("target.wasm32-unknown-unknown.rustflags = {RUSTFLAGS:?}");
     cargo.args(["--config", &rustflags, "--config", KEEP_NAMES]);
-    if compiler == Compiler::Distribution {
-        cargo.arg("-Zbuild-std=core,alloc");
-    }
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;
     let compiled = target().join("cross/wasm32-unknown-unknown/wasm/tenure_wasm.wasm");
     fs::copy(compiled, target().join(format!("wasm/{name}-unbound.wasm")))?;
