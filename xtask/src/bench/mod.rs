@@ -53,12 +53,16 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("throttled", &["redis", "etcd", "zookeeper"], throttled),
 ];
 
+fn all_names() -> Vec<&'static str> {
+    BENCHMARKS.iter().map(|(name, ..)| *name).collect()
+}
+
 /// Runs the named benchmarks, or all.
 pub(crate) fn run_with(names: &[&str]) -> Result<()> {
     if names.is_empty() {
         return report::of(steps);
     }
-    let all: Vec<_> = BENCHMARKS.iter().map(|(name, ..)| *name).collect();
+    let all = all_names();
     ensure!(names.iter().all(|name| all.contains(name)), "the benchmarks are {}", all.join(", "));
     let chosen = BENCHMARKS.iter().filter(|(name, ..)| names.contains(name));
     report::of(|report| {
@@ -73,7 +77,7 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("bench: the commit and the machine", || {
         let servers = BENCHMARKS.iter().flat_map(|(_, servers, _)| servers.iter().copied());
         let servers = Vec::from_iter(servers.collect::<BTreeSet<_>>());
-        page::write(page::ORIGIN, &origin::line(&servers)?)
+        page::write_origin(&origin::line(&servers)?, &all_names())
     });
     for benchmark in BENCHMARKS {
         step(report, *benchmark);

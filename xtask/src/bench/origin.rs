@@ -5,6 +5,7 @@ use std::fs;
 use anyhow::{Context as _, Result, bail};
 use tenure_servers::{postgres, redis, zookeeper};
 
+use super::page::MEASURED;
 use crate::{
     figures, servers,
     shell::{command, output},
@@ -12,7 +13,7 @@ use crate::{
 
 /// Returns the line that names the commit, the machine and the versions of `servers`.
 pub(super) fn line(servers: &[&str]) -> Result<String> {
-    let mut line = format!("*Measured {}", commit_and_machine()?);
+    let mut line = format!("{MEASURED} {}", commit_and_machine()?);
     if !servers.is_empty() {
         let versions: Result<Vec<_>> = servers.iter().map(|name| version(name)).collect();
         line = format!("{line}, with {}", versions?.join(", "));

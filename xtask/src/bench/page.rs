@@ -9,7 +9,10 @@ use crate::shell::root;
 const PAGE: &str = "docs/benchmarks.md";
 
 /// The marker of the line that says where the last complete run was measured.
-pub(super) const ORIGIN: &str = "origin";
+const ORIGIN: &str = "origin";
+
+/// How a line begins that says where figures were measured.
+pub(super) const MEASURED: &str = "*Measured";
 
 /// A row of the summary. Its figure is a cell of a table.
 struct Headline {
@@ -131,6 +134,13 @@ pub(super) fn write(name: &str, figures: &str) -> Result<()> {
     Ok(fs::write(path, with_summary(&page)?)?)
 }
 
+/// Records `origin` as that of a complete run of `benchmarks`, which is about to start.
+pub(super) fn write_origin(origin: &str, benchmarks: &[&str]) -> Result<()> {
+    let path = root().join(PAGE);
+    let page = with_origin(&fs::read_to_string(&path)?, origin, benchmarks)?;
+    Ok(fs::write(path, page)?)
+}
+
 /// Returns whether the last complete run was measured at this commit, on this machine.
 pub(super) fn has_origin(commit_and_machine: &str) -> Result<bool> {
     let page = fs::read_to_string(root().join(PAGE))?;
@@ -145,6 +155,22 @@ pub(crate) fn summary_is_current() -> Result<()> {
     let [_, summary, _] = split(&expected, "summary")?;
     ensure!(page == expected, "the summary of {PAGE} must be:{summary}");
     Ok(())
+}
+
+/// Replaces the page's origin, and moves the old one below each table that relied on it. Otherwise,
+/// if a benchmark fails or the run is interrupted, old figures would appear under the new commit.
+fn with_origin(page: &str, origin: &str, benchmarks: &[&str]) -> Result<String> {
+    let [_, old_origin, _] = split(page, ORIGIN)?;
+    let old_origin = old_origin.trim();
+
+    let mut updated = replace(page, ORIGIN, origin)?;
+    for name in benchmarks {
+        let [_, figures, _] = split(page, name)?;
+        if !figures.contains(MEASURED) {
+            updated = replace(&updated, name, &format!("{}\n\n{old_origin}", figures.trim()))?;
+        }
+    }
+    Ok(updated)
 }
 
 fn with_summary(page: &str) -> Result<String> {
@@ -179,4 +205,28 @@ fn split<'a>(page: &'a str, name: &str) -> Result<[&'a str; 3]> {
     let (before, rest) = page.split_once(&start).with_context(|| format!("no {start}"))?;
     let (between, after) = rest.split_once("<!-- end -->").context("no <!-- end -->")?;
     Ok([before, between, after])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OLD: &str = "*Measured at aaaa.*";
+    const APART: &str = "*Measured at bbbb.*";
+    const NEW: &str = "*Measured at cccc.*";
+
+    fn section(name: &str, text: &str) -> String {
+        format!("<!-- {name} -->\n\n{text}\n\n<!-- end -->\n\n")
+    }
+
+    #[test]
+    fn tables_keep_their_commit_until_the_new_run_replaces_them() {
+        let apart = section("names", &format!("| 2 |\n\n{APART}"));
+        let before = [section(ORIGIN, OLD), section("pairs", "| 1 |"), apart.clone()];
+
+        let page = with_origin(&before.concat(), NEW, &["pairs", "names"]).unwrap();
+
+        let after = [section(ORIGIN, NEW), section("pairs", &format!("| 1 |\n\n{OLD}")), apart];
+        assert_eq!(page, after.concat());
+    }
 }
