@@ -85,6 +85,7 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("bench: instructions for one renewal", renewal);
 }
 
+/// Runs one benchmark. If it fails, the page keeps its old figures.
 fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchmark)) {
     report.step(&format!("bench: {name}"), || {
         // Only figures from another commit or machine than the page's need a line of their own.
@@ -92,22 +93,18 @@ fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchma
         let origin = if is_page_origin { String::new() } else { origin::line(servers)? };
 
         let mut figures = String::new();
-        let outcome = benchmark(&mut figures);
-        if !figures.is_empty() {
-            page::write(name, &format!("{}\n\n{origin}", figures.trim_end()))?;
-        }
-        outcome
+        benchmark(&mut figures)?;
+        ensure!(!figures.is_empty(), "the benchmark printed no figures");
+        page::write(name, &format!("{}\n\n{origin}", figures.trim_end()))
     });
 }
 
 /// Puts the output of `benchmark` in a code block.
 fn as_text(figures: &mut String, benchmark: Benchmark) -> Result<()> {
     let mut text = String::new();
-    let outcome = benchmark(&mut text);
-    if !text.is_empty() {
-        *figures = format!("```text\n{text}```");
-    }
-    outcome
+    benchmark(&mut text)?;
+    *figures = format!("```text\n{text}```");
+    Ok(())
 }
 
 /// Returns the command that runs a program of `tenure-bench`. All have the same features, so that
@@ -245,7 +242,7 @@ fn throttled(printed: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Runs a benchmark, and appends its output to `printed` even if it then fails.
+/// Runs a benchmark, shows its output, and appends it to `printed`.
 fn record(bench: &mut Command, printed: &mut String) -> Result<()> {
     let status = follow(bench, |line| printed.extend([line, "\n"]))?;
     success(bench, status)
