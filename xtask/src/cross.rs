@@ -23,7 +23,7 @@ pub(crate) const CRATES: [&str; 6] =
 pub(crate) enum Compiler {
     /// The compiler in use, with the targets that rustup added.
     Rustup,
-    /// Debian's compiler (`rustc-web`), which builds `core` from source.
+    /// Debian's compiler (`rustc-web`), which builds `core` and `alloc` from source.
     Distribution,
 }
 
