@@ -173,6 +173,8 @@ fn pip_install(python: &Path) -> Command {
 fn module(python: &Path) -> Command {
     let mut python = command(python);
     python.arg("-m").current_dir(source());
+    // maturin and pip run cargo in the same target folder as xtask.
+    shell::forget_own_package(&mut python);
     python
 }
 
