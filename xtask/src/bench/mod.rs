@@ -94,7 +94,6 @@ fn step(report: &mut Report, (name, servers, benchmark): (&str, &[&str], Benchma
 
         let mut figures = String::new();
         benchmark(&mut figures)?;
-        ensure!(!figures.is_empty(), "the benchmark printed no figures");
         page::write(name, &format!("{}\n\n{origin}", figures.trim_end()))
     });
 }
@@ -242,10 +241,16 @@ fn throttled(printed: &mut String) -> Result<()> {
     Ok(())
 }
 
-/// Runs a benchmark, shows its output, and appends it to `printed`.
+/// Runs a benchmark, shows its output, and appends it to `printed`. A silent run is an error,
+/// because it would replace the page's figures with an empty table.
 fn record(bench: &mut Command, printed: &mut String) -> Result<()> {
-    let status = follow(bench, |line| printed.extend([line, "\n"]))?;
-    success(bench, status)
+    let mut figures = String::new();
+    let status = follow(bench, |line| figures.extend([line, "\n"]))?;
+    success(bench, status)?;
+    ensure!(!figures.trim().is_empty(), "the benchmark printed no figures");
+
+    printed.push_str(&figures);
+    Ok(())
 }
 
 /// Counts the instructions of one renewal. It subtracts two runs that differ only in the number of
@@ -271,4 +276,29 @@ fn instructions(renewals: u64) -> Result<u64> {
     let profile = fs::read_to_string(profile)?;
     let total = profile.lines().find_map(|line| line.strip_prefix("totals: "));
     Ok(total.context("callgrind wrote no totals")?.trim().parse()?)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    const HEADER: &str = "| rate |\n";
+
+    fn table_after(script: &str) -> Result<String> {
+        let mut table = HEADER.to_owned();
+        record(command("sh").args(["-c", script]), &mut table)?;
+        Ok(table)
+    }
+
+    #[test]
+    fn rows_follow_the_header() {
+        assert_eq!(table_after("echo '| 1 |'").unwrap(), format!("{HEADER}| 1 |\n"));
+    }
+
+    #[test]
+    fn a_silent_or_failed_benchmark_gives_no_table() {
+        for script in ["true", "echo", "echo '| 1 |'; exit 1"] {
+            assert!(table_after(script).is_err(), "{script}");
+        }
+    }
 }
