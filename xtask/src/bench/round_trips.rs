@@ -26,6 +26,7 @@ pub(super) fn count(figures: &mut String) -> Result<()> {
     tests.args(["--test=command", "--", "--show-output", "round_trips::"]);
     let mut lines = Vec::new();
     let status = follow(&mut tests, |line| lines.push(line.to_owned()))?;
+    success(&tests, status)?;
 
     let mut table = String::from("| store | name held before | new name |\n|---|---|---|\n");
     for (name, title) in ROWS {
@@ -37,5 +38,5 @@ pub(super) fn count(figures: &mut String) -> Result<()> {
         writeln!(table, "| {title} | {again} | {new} |")?;
     }
     *figures = table;
-    success(&tests, status)
+    Ok(())
 }
