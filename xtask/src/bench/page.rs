@@ -8,7 +8,7 @@ use crate::shell::root;
 
 const PAGE: &str = "docs/benchmarks.md";
 
-/// The marker of the line that says where the last complete run was measured.
+/// The marker of the line that says where the tables without such a line were measured.
 const ORIGIN: &str = "origin";
 
 /// How a line begins that says where figures were measured.
@@ -141,7 +141,7 @@ pub(super) fn write_origin(origin: &str, benchmarks: &[&str]) -> Result<()> {
     Ok(fs::write(path, page)?)
 }
 
-/// Returns whether the last complete run was measured at this commit, on this machine.
+/// Returns whether the page's origin names this commit and this machine.
 pub(super) fn has_origin(commit_and_machine: &str) -> Result<bool> {
     let page = fs::read_to_string(root().join(PAGE))?;
     let [_, origin, _] = split(&page, ORIGIN)?;
