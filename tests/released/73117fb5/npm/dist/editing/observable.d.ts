@@ -1,0 +1,4 @@
+export interface Subscribable<State> {
+    readonly subscribe: (listener: (state: State) => void) => () => void;
+    readonly getSnapshot: () => State;
+}

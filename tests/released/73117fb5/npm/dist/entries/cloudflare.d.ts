@@ -1,0 +1,3 @@
+import "../generated/modules/tenure.js";
+import "../generated/modules/records.js";
+export * from "../cloudflare.js";

@@ -1,0 +1,3 @@
+import "../generated/modules/tenure.js";
+export { Election } from "../election.js";
+export type { CampaignOptions, Leader, Leadership } from "../election.js";

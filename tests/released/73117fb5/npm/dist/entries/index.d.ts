@@ -1,0 +1,2 @@
+import "../generated/modules/tenure.js";
+export * from "../slim.js";

@@ -1,0 +1,3 @@
+import "../generated/modules/lease.js";
+export * from "../common.js";
+export { memory } from "../stores/memory.js";

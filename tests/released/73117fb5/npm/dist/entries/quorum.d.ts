@@ -1,0 +1,2 @@
+import "../generated/modules/tenure.js";
+export { Quorum } from "../quorum.js";

@@ -1,0 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+export interface Closable {
+    close?: any;
+}

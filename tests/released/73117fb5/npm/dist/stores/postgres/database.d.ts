@@ -1,0 +1,5 @@
+export interface PostgresClient {
+    query(text: string, values?: any[]): PromiseLike<{
+        rows: any[];
+    }>;
+}

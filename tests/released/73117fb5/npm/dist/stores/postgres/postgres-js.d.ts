@@ -1,0 +1,3 @@
+export interface PostgresJs {
+    unsafe(text: string, values?: any[]): PromiseLike<unknown>;
+}

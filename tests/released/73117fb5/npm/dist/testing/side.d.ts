@@ -1,0 +1,1 @@
+export declare function checkpoint(label?: string): Promise<void>;
