@@ -7,6 +7,7 @@
 
 mod abi;
 mod header;
+mod kit_headers;
 mod redis_lock;
 mod settings;
 mod vectors;

@@ -5,9 +5,14 @@ import sys
 from pathlib import Path
 
 import tenure
+import tenure.testing
 
 RELEASED = Path(__file__).parents[2] / "tests/released"
 PROTOCOLS = {"__init__", "__call__", "__enter__", "__exit__", "__aenter__", "__aexit__"}
+
+# Each public module, by the prefix of its names in the listing.
+MODULES = {"": tenure, "testing.": tenure.testing}
+EXPORTED = {name for module in MODULES.values() for name in module.__all__}
 
 
 def parameters(name, function):
@@ -37,7 +42,7 @@ def annotations(kind):
 
 def members(name, kind):
     for base in kind.__mro__:
-        if base.__name__ in tenure.__all__ or issubclass(base, BaseException):
+        if base.__name__ in EXPORTED or issubclass(base, BaseException):
             yield f"{name}: is a {base.__name__}"
         if base.__module__.startswith("tenure"):
             for member in [*vars(base), *annotations(base)]:
@@ -54,7 +59,11 @@ def describe(name, value):
 
 
 def listing():
-    return {line for name in tenure.__all__ for line in describe(name, getattr(tenure, name))}
+    lines = set()
+    for prefix, module in MODULES.items():
+        for name in module.__all__:
+            lines.update(describe(prefix + name, getattr(module, name)))
+    return lines
 
 
 def test_every_released_name_and_signature_remains():

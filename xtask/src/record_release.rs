@@ -19,7 +19,7 @@ use crate::{
 
 /// The Rust tests that write their listings into the folder in `TENURE_RECORD`.
 const RECORDING_TESTS: [&[&str]; 3] = [
-    &["--test=integration", "--", "released::", "header::header_keeps_released_declarations"],
+    &["--test=integration", "--", "released::", "keeps_released_declarations"],
     &["--test=client_header"],
     &["--test=layout"],
 ];

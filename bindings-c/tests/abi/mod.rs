@@ -1,9 +1,12 @@
-//! Checks of a generated header, for both C libraries.
+//! Checks of a header, for both C libraries and the C kit.
 
 use std::{
     env, fs,
     path::{Path, PathBuf},
 };
+
+/// The variable that names the folder of the release to record.
+const RECORD: &str = "TENURE_RECORD";
 
 /// Fails if the crate's header `file` is not what cbindgen writes, and updates it.
 pub(crate) fn assert_up_to_date(file: &str) {
@@ -18,11 +21,20 @@ pub(crate) fn assert_up_to_date(file: &str) {
 /// Fails unless the header declares every name, number, field and argument that a release's `header`
 /// in `tests/released` does.
 pub(crate) fn assert_compatible_with_releases(header: &str) {
+    assert_keeps_released(header, declarations(&generated()), is_kept);
+}
+
+/// Fails unless `is_kept` finds each declaration of a release's `header` in `declared`.
+pub(crate) fn assert_keeps_released(
+    header: &str,
+    declared: Vec<String>,
+    is_kept: fn(&str, &[String]) -> bool,
+) {
     let texts = released_files(header).into_iter().map(|file| fs::read_to_string(file).unwrap());
     let released: Vec<_> = texts.flat_map(|text| declarations(&text)).collect();
-    assert!(!released.is_empty(), "no release has {header}");
+    let is_recording = env::var_os(RECORD).is_some();
+    assert!(is_recording || !released.is_empty(), "no release has {header}");
 
-    let declared = declarations(&generated());
     let gone: Vec<_> = released.iter().filter(|old| !is_kept(old, &declared)).collect();
     assert!(gone.is_empty(), "changed or removed, which breaks existing programs: {gone:#?}");
 
@@ -41,7 +53,7 @@ pub(crate) fn released_files(name: &str) -> Vec<PathBuf> {
 
 /// With `TENURE_RECORD=FOLDER`, writes `text` to `FOLDER/c/NAME` unless it is empty.
 pub(crate) fn record(name: &str, text: &str) {
-    if let Some(release) = env::var_os("TENURE_RECORD")
+    if let Some(release) = env::var_os(RECORD)
         && !text.is_empty()
     {
         let folder = Path::new(&release).join("c");
@@ -65,7 +77,7 @@ fn is_kept(old: &str, declared: &[String]) -> bool {
 
 /// Returns the declarations without comments and layout: cbindgen wraps a function's arguments
 /// differently when its comment changes.
-fn declarations(header: &str) -> Vec<String> {
+pub(crate) fn declarations(header: &str) -> Vec<String> {
     let mut all = Vec::new();
     let mut words = Vec::new();
     for line in header.lines().map(|line| line.split("//").next().unwrap_or_default().trim_end()) {

@@ -61,6 +61,7 @@ const REDIS: Store = Store {
     masks: &[
         (r"turn:[0-9a-f]{16}$", "turn:<client>"),
         (r#""[0-9a-f]{48}(\d+)""#, r#""<nonce><client>$1""#),
+        (r#""[0-9a-f]{16} \d+""#, r#""<waiter> <age>""#),
     ],
     ..FILE
 };
@@ -71,7 +72,7 @@ const POSTGRES: Store = Store {
     needs_init: true,
     start: || Ok(vec![postgres::start(&[])?]),
     dump: |at| dump::sql::postgres(at.port()),
-    masks: &[(r"\\x[0-9a-f]{32}\b", "<nonce>")],
+    masks: &[(r"\\x[0-9a-f]{32}\b", "<nonce>"), (r"\\x[0-9a-f]{48}\b", "<waiter><start><expiry>")],
     ..FILE
 };
 

@@ -9,12 +9,18 @@ use anyhow::Result;
 use libtest_mimic::{Arguments, Trial};
 use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names};
 
+/// The stores on which a long waiter reserves the next grant.
+const WITH_RESERVATIONS: [&str; 2] = ["redis", "postgres"];
+
 fn main() -> ExitCode {
     let mut trials =
         vec![trial("sqlserver", || fixture::compare("sqlserver", &sqlserver::columns()))];
     for store in STORES {
         trials.push(trial(store.name, || locks(store)));
         trials.push(trial(&format!("{}_sharing", store.name), || sharing(store)));
+        if WITH_RESERVATIONS.contains(&store.name) {
+            trials.push(trial(&format!("{}_reservation", store.name), || reservation(store)));
+        }
     }
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
@@ -69,10 +75,24 @@ fn sharing(store: &'static Store) -> Result<()> {
         // Its layout has the channel for hand-offs, to which only a client that waits subscribes.
         running.push(tenure.lock("named")?);
     }
-    let name = format!("{}_sharing", store.name);
-    let Some(release) = env::var_os("TENURE_RECORD") else { return matches(&name, &deployment) };
+    record_or_match(&format!("{}_sharing", store.name), &deployment)
+}
+
+/// Checks reservation format 1: what a long waiter stores to get the next grant.
+fn reservation(store: &'static Store) -> Result<()> {
+    let deployment = store.deploy(Tenure::current)?;
+    let tenure = Tenure::current(&deployment.url)?;
+    let mut holder = tenure.lock("held")?;
+    holder.token()?;
+    let _waiter = tenure.lock("held")?;
+    record_or_match(&format!("{}_reservation", store.name), &deployment)
+}
+
+/// Writes the fixture `name` if a release is being recorded, and otherwise compares with it.
+fn record_or_match(name: &str, deployment: &Deployment) -> Result<()> {
+    let Some(release) = env::var_os("TENURE_RECORD") else { return matches(name, deployment) };
     sleep(Duration::from_secs(5));
-    fixture::record(release.as_ref(), &name, &deployment.dump()?)
+    fixture::record(release.as_ref(), name, &deployment.dump()?)
 }
 
 /// Compares the stored data with the fixture `name`. It retries with growing pauses, because waiters
