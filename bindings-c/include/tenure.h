@@ -36,7 +36,7 @@
 
 #define TENURE_VERSION_MINOR 1
 
-#define TENURE_VERSION_PATCH 4
+#define TENURE_VERSION_PATCH 5
 
 // Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_ABI_VERSION 1

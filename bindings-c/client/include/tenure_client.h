@@ -43,7 +43,7 @@
 #define TENURE_CLIENT_VERSION_MINOR 1
 
 // The patch version.
-#define TENURE_CLIENT_VERSION_PATCH 4
+#define TENURE_CLIENT_VERSION_PATCH 5
 
 // Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_CLIENT_ABI_VERSION 1

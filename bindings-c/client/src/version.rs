@@ -3,7 +3,7 @@ pub const TENURE_CLIENT_VERSION_MAJOR: u32 = 0;
 /// The minor version.
 pub const TENURE_CLIENT_VERSION_MINOR: u32 = 1;
 /// The patch version.
-pub const TENURE_CLIENT_VERSION_PATCH: u32 = 4;
+pub const TENURE_CLIENT_VERSION_PATCH: u32 = 5;
 
 /// Increases whenever programs must be recompiled because a size, a value or a function changed.
 pub const TENURE_CLIENT_ABI_VERSION: u32 = 1;
