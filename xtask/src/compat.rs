@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use crate::{
     releases,
     report::Report,
-    shell::{build, cargo, command, run, target},
+    shell::{build, command, plain_cargo, run, target},
 };
 
 /// Checks that each released command and the current one exclude each other, and that tokens rise
@@ -44,7 +44,7 @@ fn build_released(commit: &str) -> Result<()> {
         return Ok(());
     }
     let source = released_source(commit)?;
-    let mut build = cargo(["build", "--quiet", "--locked", "--package=tenure-cli"]);
+    let mut build = plain_cargo(["build", "--quiet", "--locked", "--package=tenure-cli"]);
     run(build.current_dir(source.path()).env("CARGO_TARGET_DIR", source.path().join("target")))?;
     fs::create_dir_all(target().join(commit))?;
     fs::copy(source.path().join("target/debug/tenure"), released(commit))?;

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::{
     report::Report,
-    shell::{cargo, root, run, target},
+    shell::{plain_cargo, root, run, target},
 };
 
 pub(crate) fn steps(report: &mut Report) {
@@ -16,6 +16,7 @@ pub(crate) fn steps(report: &mut Report) {
 /// Builds the examples with the main workspace's versions, and runs the tests that match `filter`.
 pub(crate) fn test(filter: &str) -> Result<()> {
     fs::copy(root().join("Cargo.lock"), root().join("examples/Cargo.lock"))?;
-    let mut tests = cargo(["test", "--manifest-path=examples/Cargo.toml", "--test=run", filter]);
+    let mut tests =
+        plain_cargo(["test", "--manifest-path=examples/Cargo.toml", "--test=run", filter]);
     run(tests.env("CARGO_TARGET_DIR", target().join("examples")))
 }

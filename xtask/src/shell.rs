@@ -61,8 +61,23 @@ pub(crate) fn under(program: &str, args: &[&str], inner: &Command) -> Command {
     outer
 }
 
-/// Returns a command for the same `cargo` that runs xtask.
+/// Returns a command for the same `cargo` that runs xtask. Its debug builds optimise the crates in
+/// `.cargo/optimised.toml`.
 pub(crate) fn cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
+    let mut args = args.into_iter();
+    let subcommand = args.next();
+    let mut command = plain_cargo(subcommand);
+    // This goes after the subcommand. Cargo ignores a `--config` before it if another one follows.
+    if matches!(subcommand, Some("build" | "run" | "rustc" | "test")) {
+        command.arg("--config").arg(root().join(".cargo/optimised.toml"));
+    }
+    command.args(args);
+    command
+}
+
+/// Like [`cargo`], but with the settings of a plain `cargo run`: to reuse that build, or for another
+/// workspace.
+pub(crate) fn plain_cargo<'a>(args: impl IntoIterator<Item = &'a str>) -> Command {
     let mut command = command(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     forget_own_package(&mut command);
     command.args(args);
@@ -83,11 +98,25 @@ pub(crate) fn forget_own_package(command: &mut Command) {
 /// Returns `cargo test` for these packages. On Linux, a test binary that hangs is killed together
 /// with the servers that it started, and the other binaries still run.
 pub(crate) fn cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
-    let mut test = cargo(["test", "--no-fail-fast", "--locked", "--config"]);
-    test.arg("target.'cfg(target_os = \"linux\")'.runner = ['timeout', '--kill-after=9', '900']");
+    let mut test = cargo(TEST);
     test.args(packages);
     test
 }
+
+/// Like [`cargo_test`], with [`plain_cargo`].
+pub(crate) fn plain_cargo_test(packages: &[impl AsRef<OsStr>]) -> Command {
+    let mut test = plain_cargo(TEST);
+    test.args(packages);
+    test
+}
+
+const TEST: [&str; 5] = [
+    "test",
+    "--no-fail-fast",
+    "--locked",
+    "--config",
+    "target.'cfg(target_os = \"linux\")'.runner = ['timeout', '--kill-after=9', '900']",
+];
 
 /// Every crate, with every feature except `defmt`, whose symbol names a shared library cannot
 /// export. The lints and the cross builds cover that feature.

@@ -12,6 +12,11 @@ use crate::{
 /// Runs the main simulator with these arguments.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     build(&["tenure-sim"])?;
+    run_built(args)
+}
+
+/// Runs the main simulator as it was last built.
+pub(crate) fn run_built(args: &[&str]) -> Result<()> {
     run(command(target().join("debug/tenure-sim")).args(args))
 }
 

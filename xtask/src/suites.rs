@@ -14,7 +14,7 @@ use crate::{
     report::{self, Report},
     sabotage,
     setup::{self, CURRENT_SERVERS},
-    shell::{self, cargo, cargo_test},
+    shell::{self, cargo, cargo_test, plain_cargo, plain_cargo_test},
     sim, store_mutants, timing, wasm, wine,
 };
 
@@ -84,11 +84,7 @@ fn quick_steps(report: &mut Report, temporary: &Path) {
         readme::steps(report);
     }
     let tests = |args: &[&str]| {
-        let mut tests = cargo_test(&ci::quick_selection(cfg!(windows)));
-        // Without servers, optimising these takes longer than it saves.
-        for name in ["tenure", "tenure-dialects", "tenure-store", "tenure-servers", "tokio"] {
-            tests.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
-        }
+        let mut tests = plain_cargo_test(&ci::quick_selection(cfg!(windows)));
         tests.args(args).env("TMPDIR", temporary);
         tests
     };
@@ -99,7 +95,17 @@ fn quick_steps(report: &mut Report, temporary: &Path) {
         let mut timed = tests(&["--test=integration", "--", "--test-threads=1"]);
         report.tests("tests: the kill-switch's timing", timed.args(timing::WITHOUT_SERVERS));
     }
-    sim::step(report, 1_000);
+    report.step("simulation: 1000 seeds", quick_simulation);
+}
+
+/// Builds the simulator with the features of the quick tests, so that it reuses their build, and
+/// runs it.
+fn quick_simulation() -> Result<()> {
+    let mut build = plain_cargo(["build", "--locked", "--package=tenure-sim", "--bin=tenure-sim"]);
+    // An example brings in the features that the tests enable.
+    build.args(ci::quick_selection(cfg!(windows))).arg("--example=nightly");
+    shell::run(&mut build)?;
+    sim::run_built(&["--seeds", "1000"])
 }
 
 /// Runs the tests of one store or binding, or the protocol's.

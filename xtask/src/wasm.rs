@@ -204,7 +204,7 @@ fn compile() -> Result<()> {
 
 /// Compiles the tool that runs wasm-bindgen. It is not a member of the workspace.
 fn compile_bindgen() -> Result<()> {
-    let mut cargo = shell::cargo(["build", "--quiet", "--locked", "--manifest-path"]);
+    let mut cargo = shell::plain_cargo(["build", "--quiet", "--locked", "--manifest-path"]);
     cargo.arg(folder().join("bindgen/Cargo.toml"));
     run(cargo.env("CARGO_TARGET_DIR", target().join("bindgen")))
 }

@@ -1,6 +1,6 @@
 //! The start of `.ci/run`: the tools, and the checks that need no build of the workspace.
 
-use crate::{check, report::Report, setup, shell::cargo_test};
+use crate::{check, report::Report, setup, shell::plain_cargo_test};
 
 type Steps = fn(&mut Report);
 
@@ -23,7 +23,7 @@ pub(crate) fn steps(report: &mut Report) {
 /// Checks the generated reference, and what only a build without some stores prints. The README's
 /// first command reuses this build.
 fn command_without_stores(report: &mut Report) {
-    let mut tests = cargo_test(&["--package=tenure-cli", "--no-default-features"]);
+    let mut tests = plain_cargo_test(&["--package=tenure-cli", "--no-default-features"]);
     tests.args(["--bin=tenure", "--test=integration", "--", "reference::", "usage::"]);
     report.tests("tests: the command without stores", &mut tests);
 }

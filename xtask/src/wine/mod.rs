@@ -78,9 +78,6 @@ fn tests() -> Result<Command> {
         "runner=['timeout', '--kill-after=9', '900', 'wine']".to_owned(),
     ];
     test.args(settings.map(|setting| format!("--config=target.{TARGET}.{setting}")));
-    for name in ["tenure", "tenure-dialects", "tenure-redis", "tenure-servers", "redis", "tokio"] {
-        test.arg(format!("--config=profile.dev.package.{name}.opt-level=0"));
-    }
     test.env("CC_x86_64_pc_windows_gnu", C_COMPILER).envs(variables());
     test.args(["store", "file", "catalogue"].map(|name| format!("--package=tenure-{name}")));
     test.args(["--no-default-features", "--features=tenure-catalogue/redis"]);
