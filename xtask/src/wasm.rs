@@ -51,6 +51,10 @@ const SHRINK: &str =
 /// wasm-bindgen needs the names of functions, so that `tenure` and `lease` can share their glue.
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;
 
+/// The number of jobs that the tests are divided into. On two cores Node runs one file at a time,
+/// and most files wait, so a single job would outlast all other tests by minutes.
+const SHARDS: u32 = 4;
+
 /// The output of `npm pack`, relative to the target folder.
 pub(crate) const TARBALL: &str = concat!("wasm/tenure-", env!("CARGO_PKG_VERSION"), ".tgz");
 
@@ -86,18 +90,28 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    let job = Job::with_servers("tests: wasm", || {
+    queues.waiting.extend((1..=SHARDS).map(shard));
+    Ok(())
+}
+
+/// Returns the job that runs one of [`SHARDS`] parts of the test files, on servers of its own.
+fn shard(number: u32) -> Job {
+    let job = Job::with_servers(format!("tests: wasm, part {number} of {SHARDS}"), || {
         let etcd = etcd::start(&[])?;
         let redis = redis::start(&[])?;
         let mut tests = node_tests();
         tests.env("TENURE_ETCD", etcd.port().to_string());
         tests.env("TENURE_REDIS", redis.port().to_string());
         tests.env("TENURE_PROGRAM", target().join("debug/tenure"));
+        if shell::is_build_shared() {
+            // CI runs several shards at once, and Node would give each of them nearly every core.
+            tests.arg("--test-concurrency=1");
+        }
         Ok((tests, vec![etcd, redis]))
     });
     let uses_real_time = |test: &str| !virtual_time::in_javascript(&folder().join("tests"), test);
-    queues.waiting.push(job.repeatable(Harness::Node, uses_real_time).limit(2_400));
-    Ok(())
+    let job = job.select([format!("--test-shard={number}/{SHARDS}")]);
+    job.repeatable(Harness::Node, uses_real_time).limit(2_400)
 }
 
 /// Runs the fenced transactions on the ORMs that are too large for CI.

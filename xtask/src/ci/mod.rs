@@ -37,6 +37,9 @@ pub(crate) const QUICK_PACKAGES: [&str; 11] = [
     "tenure-monitor",
 ];
 
+/// The package whose tests take longest. If they started late, they would end alone.
+const SLOWEST_PACKAGE: &str = "tenure-cli-tests";
+
 /// Returns the cargo arguments that select the quick tests. The command does not build on Windows.
 pub(crate) fn quick_selection(windows: bool) -> Vec<String> {
     let packages = QUICK_PACKAGES.into_iter().filter(|name| !(windows && *name == "tenure-cli"));
@@ -102,7 +105,7 @@ fn build(report: &mut Report) -> Option<Vec<Binary>> {
         let mut binaries = binaries::build()?;
         // Besides the integration tests, the behaviour suite's example is slow.
         let is_slow = |it: &Binary| it.is_integration || it.package == "tenure-behaviour";
-        binaries.sort_by_key(|binary| !is_slow(binary));
+        binaries.sort_by_key(|binary| (binary.package != SLOWEST_PACKAGE, !is_slow(binary)));
         built = Some(binaries);
         Ok(())
     };
