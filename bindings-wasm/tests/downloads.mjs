@@ -37,10 +37,11 @@ export function examples(heading) {
   return Array.from(section.matchAll(/^```\w+\n(.*?)^```/gms), ([, code]) => code);
 }
 
-/** Bundles a program for a `page` or a `Worker`. `size` is in KiB, with each file minified and gzipped. */
-export async function bundle(contents, target) {
+/** Bundles a program for a `page` or a `Worker`. `bytes` is its size, with each file minified and gzipped. */
+export async function bundle(contents, target, external = []) {
   const { outputFiles, metafile } = await build({
     stdin: { contents, resolveDir: import.meta.dirname },
+    external,
     bundle: true,
     minify: true,
     format: "esm",
@@ -50,8 +51,8 @@ export async function bundle(contents, target) {
     metafile: true,
     write: false,
   });
-  const size = outputFiles.reduce((sum, file) => sum + gzipSync(file.contents, { level: 9 }).length, 0) / 1_024;
-  return { size, files: outputFiles, inputs: Object.keys(metafile.outputs["main.js"].inputs) };
+  const bytes = outputFiles.reduce((sum, file) => sum + gzipSync(file.contents, { level: 9 }).length, 0);
+  return { bytes, files: outputFiles, inputs: Object.keys(metafile.outputs["main.js"].inputs) };
 }
 
 export const using = (store, entry) => `export { LockManager, ${STORES[store]} } from "${entry}";`;
@@ -64,13 +65,8 @@ export const EXAMPLES = [
 ];
 
 if (argv[1] === fileURLToPath(import.meta.url)) {
-  const size = async (program, target) => (await bundle(program, target)).size.toFixed(1);
-  console.log("| Example | KiB |\n|---|---|");
-  for (const [heading, target] of EXAMPLES) {
-    const measured = await size(examples(heading)[0], target);
-    console.log(`| ${heading} | ${measured} |`);
-  }
-  console.log(`\n| \`LockManager\` and one store, with esbuild ${version} | in a page, KiB | in a Worker, KiB |`);
+  const size = async (program, target) => ((await bundle(program, target)).bytes / 1_024).toFixed(1);
+  console.log(`| \`LockManager\` and one store, with esbuild ${version} | in a page, KiB | in a Worker, KiB |`);
   console.log("|---|---|---|");
   for (const [store, entry] of [["etcd", "tenure"], ...Object.keys(STORES).map((name) => [name, `tenure/${name}`])]) {
     const program = using(store, entry);

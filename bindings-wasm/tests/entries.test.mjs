@@ -1,6 +1,5 @@
 // The entry point of each store: what it downloads, and that it works alone and with others.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { env } from "node:process";
 import { test } from "node:test";
@@ -8,7 +7,7 @@ import { test } from "node:test";
 import pg from "pg";
 
 import { quiet } from "./behaviour/helpers.mjs";
-import { EXAMPLES, STORES, bundle, examples, using } from "./downloads.mjs";
+import { STORES, bundle, using } from "./downloads.mjs";
 import { startPostgres, startRedis } from "./servers.mjs";
 
 const once = { ifAvailable: true };
@@ -49,17 +48,6 @@ for (const store of Object.keys(STORES)) {
     }
   });
 }
-
-test("the benchmarks have the download sizes of the manual's examples", limit, async (t) => {
-  const page = readFileSync(new URL("../../docs/benchmarks.md", import.meta.url), "utf8");
-  for (const [heading, target] of EXAMPLES) {
-    const { size } = await bundle(examples(heading)[0], target);
-    t.diagnostic(`${heading}: ${size.toFixed(1)} KiB`);
-    // Compilers differ a little.
-    const published = Number(page.split(`| ${heading} |`)[1].split("|")[0]);
-    assert.ok(size < published * 1.2, `${heading} has ${size} KiB: shrink it, or run \`cargo xtask bench downloads\``);
-  }
-});
 
 test("each store works with only its own modules", limit, async (t) => {
   const [database, ...nodes] = await Promise.all([startPostgres(), startRedis(), startRedis(), startRedis()]);

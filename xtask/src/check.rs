@@ -53,6 +53,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
     report.step("check: the verification logs", verification::check);
     report.step("check: the summary of the benchmarks", bench::page::summary_is_current);
+    report.step("check: the benchmarks' tables of budgets", bench::page::budgets_are_current);
     report.step("check: what survives cargo-mutants", mutants::every_survivor_is_explained);
     report.step("check: the places of the mutants", sabotage::mutants_match_their_sources);
     report.step("check: the store mutants match their sources", store_mutants::match_their_sources);

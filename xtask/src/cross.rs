@@ -42,6 +42,17 @@ impl Compiler {
         self == Self::Rustup || distribution_has_compiler()
     }
 
+    pub(crate) fn rustc(self) -> Command {
+        match self {
+            Self::Rustup => command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into())),
+            Self::Distribution => {
+                let mut rustc = command("/usr/bin/rustc");
+                rustc.env_remove("LD_LIBRARY_PATH");
+                rustc
+            }
+        }
+    }
+
     pub(crate) fn cargo(self) -> Command {
         self.subcommand("build")
     }
@@ -94,7 +105,7 @@ pub(crate) fn missing_linker() -> Option<String> {
 /// Returns whether the compiler in use has a target. This asks the compiler instead of rustup,
 /// because it may not be one of rustup's.
 pub(crate) fn has_target(target: &str) -> bool {
-    let mut rustc = command(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
+    let mut rustc = Compiler::Rustup.rustc();
     let printed = rustc.args(["--print=target-libdir", "--target", target]).output();
     printed.is_ok_and(|it| Path::new(String::from_utf8_lossy(&it.stdout).trim()).is_dir())
 }

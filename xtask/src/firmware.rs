@@ -12,7 +12,7 @@ use crate::{
     shell::{self, command, output, root, run, target},
 };
 
-const TARGET: &str = "thumbv7m-none-eabi";
+pub(crate) const TARGET: &str = "thumbv7m-none-eabi";
 
 /// The bytes of flash that a lease, a fence and the Redis dialect may add to an empty program.
 const MAX_FLASH: u64 = 28 * 1024;
@@ -39,8 +39,9 @@ const PROGRAMS: &[Program] = &[
     Program { title: "An election over Ethernet", file: "election", scenario: Some("election") },
 ];
 
-/// The runner's methods whose cost the program `share` measures, and the cargo feature for each.
-const SHARES: [(&str, &str); 2] = [("run", "run"), ("run_with", "run-with")];
+/// The title of each share that the program `share` measures, and its cargo feature.
+const SHARES: [(&str, &str); 2] =
+    [("Tenure's own share with `run`", "run"), ("Tenure's own share with `run_with`", "run-with")];
 
 /// Builds the programs, measures them, and runs them in QEMU against a real Redis.
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
@@ -51,15 +52,20 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("firmware: Tenure's own share", || own_shares().map(|rows| print!("{rows}")));
 }
 
-/// Measures each program's stack, and its flash and RAM beyond an empty one, as a Markdown table.
+/// Measures each program's stack, and its flash and RAM beyond an empty one, as Markdown tables.
+/// The first table has no flash, because `budgets.tsv` has that of its rows.
 pub(crate) fn flash(figures: &mut String) -> Result<()> {
     build(Compiler::find())?;
     let empty = size("empty")?;
     let stacks = run_scenarios()?;
 
-    writeln!(figures, "| Program | flash, KiB | RAM, KiB | stack, KiB |")?;
-    writeln!(figures, "|---|---|---|---|")?;
+    writeln!(figures, "| Firmware | RAM, KiB | stack, KiB |\n|---|---|---|")?;
     figures.push_str(&own_shares()?);
+    for (title, used) in c::firmware::TITLES.iter().zip(c::firmware::measure(Compiler::find())?) {
+        writeln!(figures, "| {title} | {:.1} | {:.1} |", kib(used.ram), kib(used.stack))?;
+    }
+
+    writeln!(figures, "\n| Program | flash, KiB | RAM, KiB | stack, KiB |\n|---|---|---|---|")?;
     for (Program { title, file, .. }, stack) in PROGRAMS.iter().zip(stacks) {
         let size = size(file)?;
         let flash = kib(size.flash - empty.flash);
@@ -67,34 +73,32 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
         let stack = stack.map_or_else(|| "not run".into(), |bytes| format!("{:.1}", kib(bytes)));
         writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack} |")?;
     }
-
-    let titles = ["A lock in C", "**Tenure's own share** of that"];
-    for (title, used) in titles.iter().zip(c::firmware::measure(Compiler::find())?) {
-        let [flash, ram, stack] = [used.flash, used.ram, used.stack].map(kib);
-        writeln!(figures, "| {title} | {flash:.1} | {ram:.1} | {stack:.1} |")?;
-    }
     print!("{figures}");
     Ok(())
 }
 
-/// Returns table rows of what Tenure adds to a program that already has an executor, a clock and a
-/// link.
-fn own_shares() -> Result<String> {
-    let measure = |file: &str| -> Result<_> {
-        let Size { flash, ram } = size(file)?;
-        Ok([flash, ram, run_scenario("share", file)?].map(kib))
-    };
-    let without = measure("share")?;
-    let mut rows = String::new();
-    for (method, feature) in SHARES {
-        let with = measure(&format!("share-{feature}"))?;
+/// Returns the title of each share, and the bytes of flash that Tenure adds in it.
+pub(crate) fn flash_of_shares(compiler: Compiler) -> Result<Vec<(&'static str, u64)>> {
+    build(compiler)?;
+    let without = size("share")?.flash;
+    let mut shares = Vec::new();
+    for (title, feature) in SHARES {
+        shares.push((title, size(&format!("share-{feature}"))?.flash - without));
+    }
+    Ok(shares)
+}
 
-        // Subtract the flash, RAM and stack of the same program without Tenure.
-        let [flash, ram, stack] = [0, 1, 2].map(|column| with[column] - without[column]);
-        writeln!(
-            rows,
-            "| **Tenure's own share** with `{method}` | {flash:.1} | {ram:.1} | {stack:.1} |"
-        )?;
+/// Returns table rows of the RAM and stack that Tenure adds to a program that already has an
+/// executor, a clock and a link.
+fn own_shares() -> Result<String> {
+    let ram_without = size("share")?.ram;
+    let stack_without = run_scenario("share", "share")?;
+    let mut rows = String::new();
+    for (title, feature) in SHARES {
+        let file = format!("share-{feature}");
+        let ram = kib(size(&file)?.ram - ram_without);
+        let stack = kib(run_scenario("share", &file)? - stack_without);
+        writeln!(rows, "| {title} | {ram:.1} | {stack:.1} |")?;
     }
     Ok(rows)
 }

@@ -4,6 +4,7 @@ mod api;
 mod behaviour;
 mod bench;
 mod bindings;
+mod budgets;
 mod build_tools;
 mod c;
 mod chaos;
@@ -91,8 +92,8 @@ Test tiers
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual,
                           `c-kit` for `cargo xtask dist c-kit`, `fuzz` for `cargo xtask fuzz`,
-                          `proof` for the proofs and `long protocol`, and `linters` for
-                          `check --quick`
+                          `budgets` for `cargo xtask budgets`, `proof` for the proofs and
+                          `long protocol`, and `linters` for `check --quick`
   prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`
 
 Single steps
@@ -104,6 +105,8 @@ Single steps
                           test the programs that `build` has made for c, dotnet or go
   programs drivers        run tenure-driver-check on the example drivers and five planted mistakes
   api                     compare the public Rust API with that of each release
+  budgets [--update]      compare the counts of requests and the bundles' sizes with budgets.tsv;
+                          --update rewrites it, with the firmware's flash if its tools are installed
   behaviour [--store NAME]
                           the behaviour suite on every store, on one, or on a current server
                           (etcd-3.5, kvrocks, mysql-9, postgres-18, redis-8, valkey-9)
@@ -183,6 +186,7 @@ fn main() -> ExitCode {
         ["long", parts @ ..] => suites::long(parts),
         ["soak"] => suites::soak(),
         ["api"] => api::is_compatible(),
+        ["budgets", args @ ..] => budgets::run_with(args),
         ["release"] => record_release::run_on_head(),
         ["dist", targets @ ..] => dist::write(targets),
         ["package"] => package::all().map(drop),

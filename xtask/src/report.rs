@@ -21,7 +21,7 @@ pub(crate) fn of(steps: impl FnOnce(&mut Report)) -> Result<()> {
 pub(crate) struct Report {
     steps: Vec<Step>,
     phases: Vec<Phase>,
-    /// Printed after the table: flaky tests, and checks that did not run.
+    /// Printed after the table: flaky tests, checks that did not run, and other notes.
     notes: Vec<String>,
 }
 
@@ -54,7 +54,12 @@ impl Report {
 
     /// Records a test that passed only when it was repeated.
     pub(crate) fn flaky(&mut self, name: &str, first_output: &str) {
-        self.notes.push(format!("FLAKY {name}\n{}", indented(first_output.trim(), 4)));
+        self.note(&format!("FLAKY {name}"), first_output);
+    }
+
+    /// Records something that needs attention, but fails no step.
+    pub(crate) fn note(&mut self, title: &str, details: &str) {
+        self.notes.push(format!("{title}\n{}", indented(details.trim(), 4)));
     }
 
     /// Records that the optional check `name` did not run.

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::{
-    behaviour, bench, bindings, c, chaos, check, ci, compat,
+    behaviour, bench, bindings, budgets, c, chaos, check, ci, compat,
     cross::{self, Compiler},
     crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz,
     install_table, interop,
@@ -287,5 +287,6 @@ fn embedded(report: &mut Report) {
     determinism::step(report, compiler);
     firmware::steps(report, compiler);
     c::firmware::steps(report, compiler);
+    budgets::check_flash(report);
     c::kit::steps(report);
 }

@@ -1,5 +1,6 @@
 //! The benchmarks, and their figures on the benchmark page.
 
+mod budget_tables;
 mod command;
 mod origin;
 pub(crate) mod page;
@@ -135,7 +136,7 @@ fn fenced(printed: &mut String) -> Result<()> {
     record(command("node").arg(script).arg(url), printed)
 }
 
-/// Measures the bundles of the npm package's examples and entry points.
+/// Measures the bundles that have only `LockManager` and one store.
 fn downloads(printed: &mut String) -> Result<()> {
     wasm::package()?;
     record(command("node").arg(root().join("bindings-wasm/tests/downloads.mjs")), printed)

@@ -1,10 +1,12 @@
-//! The benchmark page: the figures of each benchmark, and the summary that is taken from them.
+//! The benchmark page: the figures of each benchmark, the tables of `budgets.tsv`, and the summary
+//! that is taken from both.
 
 use std::{fmt::Write as _, fs};
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::shell::root;
+use super::budget_tables;
+use crate::{budgets::table, shell::root};
 
 const PAGE: &str = "docs/benchmarks.md";
 
@@ -113,16 +115,16 @@ const HEADLINES: &[Headline] = &[
     },
     Headline {
         title: "A Cloudflare Worker with a Durable Object",
-        benchmark: "downloads",
+        benchmark: "budgets: Example",
         row: "A Worker with a Durable Object",
-        column: "KiB",
+        column: "KiB, gzipped",
         unit: "KiB, gzipped",
     },
     Headline {
         title: "A lock of `tenure-embassy` on a Cortex-M3",
-        benchmark: "flash",
-        row: "**Tenure's own share** with `run`",
-        column: "flash, KiB",
+        benchmark: "budgets: Firmware",
+        row: "Tenure's own share with `run`",
+        column: "KiB of flash",
         unit: "KiB of flash",
     },
 ];
@@ -132,6 +134,24 @@ pub(super) fn write(name: &str, figures: &str) -> Result<()> {
     let path = root().join(PAGE);
     let page = replace(&fs::read_to_string(&path)?, name, figures)?;
     Ok(fs::write(path, with_summary(&page)?)?)
+}
+
+/// Replaces the tables that are taken from `budgets.tsv`, and updates the summary.
+pub(crate) fn write_budgets() -> Result<()> {
+    let path = root().join(PAGE);
+    let page = with_budgets(&fs::read_to_string(&path)?)?;
+    Ok(fs::write(path, with_summary(&page)?)?)
+}
+
+/// Fails if a table differs from `budgets.tsv`.
+pub(crate) fn budgets_are_current() -> Result<()> {
+    let page = fs::read_to_string(root().join(PAGE))?;
+    ensure!(
+        page == with_budgets(&page)?,
+        "{PAGE} differs from {}; `cargo xtask budgets --update` rewrites both",
+        table::FILE
+    );
+    Ok(())
 }
 
 /// Records `origin` as that of a complete run of `benchmarks`, which is about to start.
@@ -171,6 +191,14 @@ fn with_origin(page: &str, origin: &str, benchmarks: &[&str]) -> Result<String> 
         }
     }
     Ok(updated)
+}
+
+fn with_budgets(page: &str) -> Result<String> {
+    let mut page = page.to_owned();
+    for (group, figures) in budget_tables::of(&table::read()?) {
+        page = replace(&page, &format!("budgets: {group}"), &figures)?;
+    }
+    Ok(page)
 }
 
 fn with_summary(page: &str) -> Result<String> {

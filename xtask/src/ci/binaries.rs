@@ -64,7 +64,7 @@ pub(super) fn build() -> Result<Vec<Binary>> {
     build.args(&*WORKSPACE).args(["--tests", "--lib", "--examples"]);
     build.args(["--bin=tenure", "--bin=tenure-sim", "--bin=tenure-sim-sharing"]);
     build.args(["--bin=tenure-driver-check", "--bin=embedding-driver", "--bin=embassy-driver"]);
-    build.arg("--bin=lite-driver");
+    build.args(["--bin=lite-driver", "--bin=tenure-budgets"]);
     let messages = output(&mut build)?;
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     let artifacts: Vec<_> = artifacts.filter(|artifact| artifact.profile.test).collect();

@@ -16,7 +16,7 @@ use anyhow::{Result, ensure};
 use self::binaries::Binary;
 pub(crate) use self::options::Options;
 use crate::{
-    bindings, check,
+    bindings, budgets, check,
     jobs::{self, Job, Queues, flaky},
     report::Report,
     shell::{WORKSPACE, cargo_test, target},
@@ -96,6 +96,10 @@ pub(crate) fn steps(report: &mut Report, options: Options<'_>, quick_has_run: bo
     let used = if quick_has_run { read_quick_timeouts() } else { 0 };
     let allowed = if options.strict { 0 } else { flaky::LIMIT.saturating_sub(used) };
     flaky::report(report, finished, allowed);
+
+    if options.is_whole_tier() {
+        report.phase("the budgets", budgets::check_built);
+    }
 }
 
 /// Builds the test binaries, and returns them with the slowest first. Returns `None` if that fails.

@@ -118,6 +118,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["redis", "postgres", "etcd", "azure-blob"],
             &[System(BROWSER), System(OPENSSL), CrossTargets, Npm(NpmTree::Package)],
         )?,
+        "budgets" => all(
+            &["redis", "postgres"],
+            &[System(NODE), System(system::BINARYEN), CrossTargets, Npm(NpmTree::Package)],
+        )?,
         "orms" => all(&["wasm"], &[Npm(NpmTree::Orms)])?,
         "firefox" => all(&["wasm"], &[System(system::FIREFOX)])?,
         "lite" => all(&["wasm"], &[Cargo(WASM_BINDGEN)])?,

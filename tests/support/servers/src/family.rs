@@ -15,6 +15,10 @@ impl Family {
         Self(iter::once(pid).chain(descendants).collect())
     }
 
+    pub(crate) fn pids(&self) -> &[u32] {
+        &self.0
+    }
+
     pub(crate) fn signal(&self, signal: Signal) {
         for &pid in &self.0 {
             // This fails only if the process has already exited.

@@ -11,6 +11,7 @@ mod curl;
 pub mod etcd;
 mod family;
 pub mod haproxy;
+mod idle;
 pub mod kubernetes;
 pub mod kvrocks;
 pub mod mariadb;
@@ -32,6 +33,7 @@ mod url;
 mod watchdog;
 pub mod zookeeper;
 
+pub use idle::until_idle;
 pub use output::output;
 pub use server::{Place, Server};
 #[cfg(feature = "proxy")]

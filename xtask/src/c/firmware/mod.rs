@@ -5,7 +5,7 @@ mod modem;
 mod project;
 mod rebuild;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -25,16 +25,25 @@ pub(crate) struct Usage {
     pub(crate) stack: u64,
 }
 
-/// The most memory that Tenure may add to the firmware. The stack is what
-/// `docs/guide/firmware-c.md` tells users to allow.
-const BUDGET: Usage = Usage { flash: 58 * 1024, ram: 4 * 1024, stack: 2560 };
+/// What the two results of [`measure`] and [`flash`] are called in tables.
+pub(crate) const TITLES: [&str; 2] = ["A lock in C", "Tenure's own share of the lock in C"];
+
+/// The bytes of RAM that Tenure may add to the firmware. Its flash is in `budgets.tsv`.
+const MAX_RAM: u64 = 4 * 1024;
+
+/// The bytes of stack that `docs/guide/firmware-c.md` tells users to allow.
+const MAX_STACK: u64 = 2560;
 
 pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
     report.step("C firmware: a lock with a password and a prefix", || {
         let [whole, used] = measure(compiler)?;
-        println!("the firmware: {whole:?}\nTenure: {used:?}\nallowed: {BUDGET:?}");
-        ensure!(used.flash <= BUDGET.flash && used.ram <= BUDGET.ram, "too large");
-        ensure!(used.stack <= BUDGET.stack, "too much stack");
+        println!("the firmware: {whole:?}\nTenure: {used:?}");
+        ensure!(used.ram <= MAX_RAM, "{} bytes of RAM, but {MAX_RAM} are allowed", used.ram);
+        ensure!(
+            used.stack <= MAX_STACK,
+            "{} bytes of stack, but {MAX_STACK} are allowed",
+            used.stack
+        );
         Ok(())
     });
     report.step("C firmware: CMake names what is missing", || project::explains_errors(compiler));
@@ -44,17 +53,29 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 /// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of
 /// it uses, and Tenure's share, which includes the routines that it takes from the toolchain.
 pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
-    let project = Project::with_the_kit(compiler)?;
-    let firmware = project.build("lock")?;
+    let firmware = build(compiler)?;
+    let [whole, own] = static_usage(&firmware)?;
     let [main_stack, stack] = lock::run(&firmware)?.map(u64::from);
-    let whole = Usage { stack, ..size(&firmware)? };
+    Ok([Usage { stack, ..whole }, Usage { stack: stack - main_stack, ..own }])
+}
 
-    // Tenure's share is the whole firmware without the program's own objects and stack.
-    let mut own =
-        Usage { ram: whole.ram + size_of_lock(&firmware)?, stack: stack - main_stack, ..whole };
+/// Returns only the flash of [`measure`], without running the firmware.
+pub(crate) fn flash(compiler: Compiler) -> Result<[u64; 2]> {
+    Ok(static_usage(&build(compiler)?)?.map(|usage| usage.flash))
+}
+
+fn build(compiler: Compiler) -> Result<PathBuf> {
+    Project::with_the_kit(compiler)?.build("lock")
+}
+
+/// Returns the flash and RAM of the whole firmware, and of that without the program's own objects.
+fn static_usage(firmware: &Path) -> Result<[Usage; 2]> {
+    let whole = size(firmware)?;
+    let mut own = Usage { ram: whole.ram + size_of_lock(firmware)?, ..whole };
     for object in ["lock.c.obj", "modem.c.obj", "board.c.obj"] {
         let program = size(&firmware.with_file_name("CMakeFiles/lock.dir").join(object))?;
-        (own.flash, own.ram) = (own.flash - program.flash, own.ram - program.ram);
+        own.flash -= program.flash;
+        own.ram -= program.ram;
     }
     Ok([whole, own])
 }

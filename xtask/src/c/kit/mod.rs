@@ -5,7 +5,7 @@
 
 pub(crate) mod files;
 mod newcomer;
-mod object;
+pub(crate) mod object;
 pub(crate) mod processors;
 pub(super) mod programs;
 

@@ -1,13 +1,23 @@
 //! Builds the sans-IO library with only the functions that the kit ships, as one object file.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, process::Command};
 
 use anyhow::Result;
 
 use crate::{
-    cross, oldest_rust,
+    cross::{self, Compiler},
+    oldest_rust,
     shell::{cargo, run, target},
 };
+
+/// Returns the compiler that [`build`] uses for `triple`.
+pub(crate) fn rustc(triple: &str) -> Result<Command> {
+    if cross::has_target(triple) {
+        Ok(Compiler::Rustup.rustc())
+    } else {
+        oldest_rust::program("rustc")
+    }
+}
 
 /// Builds the object for the Rust target `triple`, and returns its path.
 pub(super) fn build(triple: &str) -> Result<PathBuf> {
