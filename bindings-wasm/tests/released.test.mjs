@@ -26,6 +26,7 @@ async function bundledExports(entry, condition) {
     bundle: true,
     format: "esm",
     conditions: [condition],
+    external: ["node:*"],
     loader: { ".wasm": "empty" },
     metafile: true,
     write: false,
