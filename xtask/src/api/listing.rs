@@ -117,8 +117,7 @@ impl<'j> Listing<'j> {
             }
             "trait" => {
                 self.members(&inner["items"], &prefix);
-                let required = |item: &Value| item["inner"]["function"]["has_body"] != true;
-                self.list_on_one_line(name, "requires", &inner["items"], required);
+                self.list_on_one_line(name, "requires", &inner["items"], is_required);
                 kind.to_owned()
             }
             "function" => function(inner),
@@ -161,4 +160,13 @@ impl<'j> Listing<'j> {
             self.lines.insert(format!("{name}: impl {implemented}"));
         }
     }
+}
+
+/// Returns whether a trait's member is listed as required. The releases' listings count every
+/// documented constant as required, but cannot have a hidden one.
+fn is_required(member: &Value) -> bool {
+    let is_hidden = member["attrs"].to_string().contains("doc(hidden)");
+    let has_value = !member["inner"]["assoc_const"]["value"].is_null();
+    let has_body = member["inner"]["function"]["has_body"] == true;
+    !(has_body || is_hidden && has_value)
 }

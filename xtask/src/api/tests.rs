@@ -119,3 +119,15 @@ fn a_release_records_no_hidden_name() {
     // "rouble" matches both `Trouble` and `of_trouble`.
     assert!(!recorded.iter().any(|line| line.contains("rouble")), "{recorded:?}");
 }
+
+#[test]
+fn a_hidden_constant_of_a_trait_is_required_only_without_a_default() {
+    let with = |constant: &str| {
+        let start = "pub trait Observe {";
+        let base = RENAMED.replace(start, &format!("{start} #[doc(hidden)] {constant};"));
+        let block = "impl Observe for Error {";
+        missing(&base.replace(block, &format!("{block} const LIMIT: u8 = 2;")), RENAMED_USER)
+    };
+    assert_eq!(with("const LIMIT: u8 = 1"), [""; 0]);
+    assert_eq!(with("const LIMIT: u8"), ["sql::Look: requires {look}"]);
+}
