@@ -48,7 +48,7 @@ pub(crate) async fn check_cluster(
     if nodes.is_empty() {
         all.fencing = Fencing::LostWithData;
         let text = "CLUSTER SLOTS lists no nodes, so the others could not be checked: allow \
-                    +cluster|slots if tokens must never go back";
+                    +cluster|slots if a crash must lose no grant";
         all.findings.push(Finding::new(text));
     }
     let checks = join_all(nodes.iter().map(|node| check(node, limit))).await;

@@ -92,19 +92,20 @@ impl SettingsIssue {
             }
             Self::NoAppendOnlyFile => {
                 "there is no append-only file: a crash loses what was granted since the last \
-                 snapshot, and tokens go back; set appendonly to yes and appendfsync to always"
+                 snapshot, and repeats tokens unless they are clock tokens; set appendonly to yes \
+                 and appendfsync to always"
             }
             Self::DelayedSync => {
-                "appendfsync is not always: a crash may lose the last second, and with it a grant \
-                 and its token; set it to always if tokens must never go back"
+                "appendfsync is not always: a crash may lose the last second's grants, and repeat \
+                 tokens unless they are clock tokens; set it to always"
             }
             Self::SyncHidden => {
                 "CONFIG GET was refused, so it is not known how often the append-only file is \
-                 synced: allow +config|get if tokens must never go back"
+                 synced: allow +config|get if a crash must lose no grant"
             }
             Self::PersistenceHidden => {
                 "the server does not reveal whether it has an append-only file: a crash may lose \
-                 grants, and tokens may go back"
+                 grants, and repeat tokens unless they are clock tokens"
             }
             Self::OldVersion => "this version of Redis is no longer maintained: use 6.2 or later",
             Self::Cluster => failover!("this server is in a cluster"),
