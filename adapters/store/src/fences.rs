@@ -168,9 +168,9 @@ impl fmt::Display for FenceError {
         match self {
             Self::Stale(stale) => write!(
                 f,
-                "{stale}; either a newer holder has the lock, or its store lost data and its tokens \
-                 went back: in that case, raise the store's token counter above {}, and on Redis \
-                 add ?tokens=clock to the address",
+                "{stale}; either a newer holder has the lock, or two lock stores share this fence, or \
+                 the store lost data and its tokens went back: in that case, raise the store's token \
+                 counter above {}, and on Redis add ?tokens=clock to the address",
                 stale.highest
             ),
             Self::Store(error) => error.fmt(f),

@@ -13,10 +13,6 @@ use super::{Server, TransactionId};
 pub const READER: &str =
     "a reader has no token for writes, so it cannot run a fenced transaction: take the write lock";
 
-/// The message for a failed commit that [may have taken effect](leaves_commit_unknown).
-pub const COMMIT_UNKNOWN: &str = "the connection failed during the commit, so the outcome of the \
-    fenced transaction is unknown: read the data before you repeat the work";
-
 /// The reason why a fenced call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Error {
@@ -36,7 +32,7 @@ pub enum Error {
         /// The blocking transaction, if the server reveals it.
         blocker: Option<Blocker>,
     },
-    /// The call is inside the block of another call of its lease, on the same database.
+    /// The call is inside the block of another call for its fence, on the same database.
     Nested,
     /// The connection was in a transaction before the call.
     AlreadyOpen,
@@ -79,13 +75,14 @@ impl fmt::Display for Error {
             Self::Stale { stale, .. } => return stale.fmt(f),
             Self::Blocked { server, blocker, .. } => return write_blocked(f, *server, *blocker),
             Self::Nested => {
-                "fenced transactions of one lease cannot be nested on one database, because the inner \
+                "fenced transactions of one lock cannot be nested on one database, because the inner \
                  one would wait for the outer one: use the outer transaction, or end it first"
             }
             Self::AlreadyOpen => {
                 "a transaction is already open, so the fenced one could not commit by itself: end it \
-                 first, or pass the pool or client that it came from; a hook that sends a query at the \
-                 start of each transaction has the same effect above READ COMMITTED"
+                 first, or use a multi-lock if it is another lease's fenced transaction; a hook that \
+                 sends a query at the start of each transaction has the same effect above READ \
+                 COMMITTED"
             }
             Self::NoTransaction => {
                 "the client opened no transaction, so the fence would protect nothing: use a client \
@@ -139,13 +136,6 @@ fn write_blocked(
     f.write_str("; if an earlier holder is paused in it, resume or end that session")
 }
 
-/// Returns whether a `COMMIT` that failed with `code` may have taken effect. The code is as in
-/// [`Answer::Error`](super::Answer::Error).
-#[must_use]
-pub fn leaves_commit_unknown(server: Server, code: &str) -> bool {
-    cause(server, code) == Cause::Disconnected
-}
-
 /// What a server's error means for a fenced transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
@@ -191,7 +181,9 @@ fn mysql_cause(number: &str) -> Cause {
         "1305" => Cause::NoSavepoint,
         "1146" => Cause::NoTable,
         // A shutdown, a failure in the commit, a killed session, and the clients' own numbers.
-        "" | "0" | "1053" | "1180" | "1927" | "2006" | "2013" | "2055" => Cause::Disconnected,
+        "" | "0" | "1053" | "1180" | "1927" | "2006" | "2013" | "2026" | "2055" => {
+            Cause::Disconnected
+        }
         _ => Cause::Other,
     }
 }

@@ -20,18 +20,23 @@
 )]
 
 mod attempt;
+mod commit;
 mod error;
 mod statements;
 
 use core::time::Duration;
 
 pub use attempt::Attempt;
-pub use error::{Blocker, COMMIT_UNKNOWN, Error, READER, leaves_commit_unknown};
+pub use commit::{COMMIT_UNKNOWN, Commits, leaves_commit_unknown};
+pub use error::{Blocker, Error, READER};
 pub use statements::{Dialect, Statement, Value};
 use tenure_core::Token;
 
 /// By default, a call waits behind one other transaction for this many TTLs.
 pub const DEFAULT_TIMEOUT_IN_TTLS: u32 = 2;
+
+/// The default timeout of a call with a received token, which has no TTL. It is two default TTLs.
+pub const DEFAULT_TIMEOUT_WITHOUT_LEASE: Duration = Duration::from_secs(60);
 
 /// The longest wait of one statement.
 ///
