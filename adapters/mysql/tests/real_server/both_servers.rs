@@ -5,6 +5,7 @@
 
 mod admin;
 mod errors;
+mod fenced;
 mod prune;
 mod readers;
 mod statements;

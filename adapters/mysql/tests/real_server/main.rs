@@ -6,7 +6,6 @@ mod both_servers;
 mod connecting;
 mod database;
 mod fence;
-mod fenced;
 mod get_lock;
 mod leaders;
 mod lease;
