@@ -11,6 +11,7 @@ import { type Client, clientOf } from "./clients.js";
 import { type OpenBlock, openBlocksOf, runInside } from "./enclosing.js";
 import { FenceTimeoutError, about } from "./errors.js";
 import type { Claimed, FencedLease } from "./hook.js";
+import { type Observer, observerOf } from "./observer.js";
 import { FencedQueue, type Place } from "./queue.js";
 import type { FencedOptions } from "./types.js";
 
@@ -58,6 +59,7 @@ class Call {
   readonly #enclosing: OpenBlock[];
   readonly #queue: FencedQueue;
   readonly #place: Place;
+  readonly #observer: Observer | undefined;
   #result: unknown;
 
   constructor(lease: FencedLease, claims: FenceOffer[], client: Client, timeout: Micros, idleTimeout?: Micros) {
@@ -65,6 +67,7 @@ class Call {
     this.#claims = claims;
     this.#client = client;
     this.#idleTimeout = idleTimeout;
+    this.#observer = observerOf?.(claims);
 
     this.#shared = leases.get(lease) ?? { queue: new FencedQueue(), installed: new WeakSet() };
     leases.set(lease, this.#shared);
@@ -79,6 +82,7 @@ class Call {
       throw new TypeError(about(this.#place.lock, NESTED));
     }
 
+    if (this.#observer) await this.#observer.starting(this.#queue, this.#firstStage());
     await this.#queue.enter(this.#place);
     try {
       let next = await this.#attempt({ stage: this.#firstStage() }, block);
@@ -88,6 +92,7 @@ class Call {
       return this.#result;
     } finally {
       this.#queue.leave();
+      this.#observer?.ended();
     }
   }
 
@@ -107,7 +112,8 @@ class Call {
       idleTimeout: this.#idleTimeout,
       enclosing: this.#enclosing.map(({ transaction }) => transaction),
     };
-    const attempt = new Attempt(this.#client, question, (transaction, id) => this.#runBlock(block, transaction, id));
+    const client = this.#observer?.watch(this.#client, progress.stage) ?? this.#client;
+    const attempt = new Attempt(client, question, (transaction, id) => this.#runBlock(block, transaction, id));
     return progress.stage.kind === "probe" ? this.#inTime(attempt.run()) : attempt.run();
   }
 

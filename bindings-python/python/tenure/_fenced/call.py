@@ -15,6 +15,7 @@ from .._arguments import decode
 from .._errors import CommitUnknown, FenceTimeout, NotInitialised, StaleToken
 from .._waiting import wait, wait_async
 from .database import Address, Database, is_autocommit
+from .observer import observing
 
 _FAILURES: dict[str, type[Exception]] = {
     "stale": StaleToken,
@@ -75,6 +76,7 @@ class Call:
         self._database = database
         self._options = options
         self._phase = _Phase.CHECKING
+        self._observer = observing.get()(holder.claims)
 
     @contextlib.asynccontextmanager
     async def run(self) -> AsyncIterator[object]:
@@ -84,9 +86,11 @@ class Call:
         if any(its_queue is queue for its_queue, _ in enclosing):
             raise RuntimeError(self._about(_native.FencedCall.message("nested")))
 
+        await self._observer.starting(queue, self._database.is_async)
         place = queue.join(self._options.timeout)
         turn = await self._wait_for_turn(place)
         try:
+            self._observer.got_turn(turn)
             _turns.set((*enclosing, (queue, turn)))
             steps = self._steps(queue.has_installed)
 
@@ -99,6 +103,7 @@ class Call:
                             self._begin_block(turn)
                             yield handle
                             await self._end_block(steps)
+                    self._observer.committed()
         finally:
             turn.end()
 
@@ -162,6 +167,7 @@ class Call:
     def _begin_block(self, turn: _native.FencedTurn) -> None:
         def on_commit() -> None:
             self._phase = _Phase.COMMITTED
+            self._observer.committed()
             turn.end()
 
         self._holder.check()
@@ -181,7 +187,8 @@ class Call:
         first_error = None
         while step.action == "send":
             try:
-                row = await self._database.execute(step.text, step.values)
+                with self._observer.sending(step.text):
+                    row = await self._database.execute(step.text, step.values)
             except Exception as error:
                 code = self._database.error_code(error)
                 if code is None:
@@ -192,6 +199,7 @@ class Call:
                 autocommit = is_autocommit(self._database.driver_connection())
                 step = _Step(*steps.answered([_text(cell) for cell in row], autocommit))
 
+        self._observer.decided(step.action, step.values)
         if step.action == "fail":
             raise self._failure(step, first_error)
         return step.action
