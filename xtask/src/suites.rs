@@ -161,7 +161,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 30] = [
+const LONG: [(&str, Steps); 31] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -178,6 +178,7 @@ const LONG: [(&str, Steps); 30] = [
         }
         command_tests(report, "proxies::", "tests: the command behind Pgpool-II and etcd's proxy");
     }),
+    ("galera", |report, _| galera(report)),
     ("embedded", |report, _| embedded(report)),
     ("load", |report, length| behaviour::load(report, length.behaviour_seconds)),
     ("store-mutants", |report, _| store_mutants::steps(report)),
@@ -242,7 +243,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "quick" => None,
         "protocol" => Some("proof"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" | "lite" | "orms" | "firefox" | "install" => Some(part),
+        | "drivers" | "lite" | "orms" | "firefox" | "install" | "galera" => Some(part),
         _ => Some("long"),
     }
 }
@@ -267,6 +268,12 @@ fn protocol(report: &mut Report, length: Length) {
     sim::rule_steps(report, length.seeds.max(50_000));
     sabotage::steps(report);
     model::step(report);
+}
+
+fn galera(report: &mut Report) {
+    let mut tests = cargo_test(&shell::selection(&["--package=tenure-mysql".into()]));
+    tests.args(["--test=real_server", "--", "--ignored", "galera::"]);
+    report.tests("tests: the fence on two nodes of Galera", &mut tests);
 }
 
 fn command(report: &mut Report) {

@@ -99,6 +99,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "portable" => vec![System(REDIS), System(system::PROCESS_TOOLS)],
         "postgres" => vec![System(POSTGRES)],
         "mysql" => vec![System(MARIADB)],
+        "galera" => vec![System(MARIADB), System(system::GALERA)],
         "sqlserver" => vec![System(OPENSSL), System(PYTHON), Python],
         "etcd" => vec![System(ETCD)],
         "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
@@ -191,6 +192,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[
                 "ci",
                 "failover",
+                "galera",
                 "network",
                 "embedded",
                 "lite",

@@ -32,6 +32,8 @@ pub(super) const PROCESS_TOOLS: &[Package] =
 pub(super) const HAPROXY: &[Package] = &[("haproxy", File("/usr/sbin/haproxy"))];
 pub(super) const IPROUTE: &[Package] = &[("iproute2", Runs("ip", &["-V"]))];
 pub(super) const MARIADB: &[Package] = &[("mariadb-server", Runs("mariadbd", VERSION))];
+pub(super) const GALERA: &[Package] =
+    &[("galera-4", File("/usr/lib/galera/libgalera_smm.so")), ("rsync", Runs("rsync", VERSION))];
 pub(super) const ETCD: &[Package] =
     &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];
 pub(super) const CURL: &[Package] = &[("curl", Runs("curl", VERSION))];

@@ -149,9 +149,10 @@ fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> S
     Statement::new(include_str!("postgres_raise.sql"), &values)
 }
 
+/// Writes the row twice, for the reason that [`crate::mysql::fence`] gives.
 fn raise_in_mysql<'a>(_: &Call<'_>, claim: Claim<'a>, _: Duration) -> Statement<'a> {
-    let token = Value::Number(claim.token.get());
-    let values = [Value::Key(claim.name), Value::Name(claim.name), token, token];
+    let key = Value::Key(claim.name);
+    let values = [key, key, Value::Name(claim.name), Value::Number(claim.token.get())];
     Statement::new(include_str!("mysql_raise.sql"), &values)
 }
 

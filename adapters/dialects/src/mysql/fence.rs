@@ -9,12 +9,17 @@
 //!
 //! ```sql
 //! INSERT INTO tenure_v1_fence (key_hash, name, token)
-//! VALUES (UNHEX(SHA2('orders', 256)), 'orders', LAST_INSERT_ID(34))
-//! ON DUPLICATE KEY UPDATE token = LAST_INSERT_ID(GREATEST(token, 34));
+//! VALUES (UNHEX(SHA2('orders', 256)), key_hash, 1), (UNHEX(SHA2('orders', 256)), key_hash, 1)
+//! ON DUPLICATE KEY UPDATE name = IF(name = key_hash, 'orders', key_hash),
+//!     token = LAST_INSERT_ID(GREATEST(token, 34));
 //! SELECT LAST_INSERT_ID() = 34;
 //! ```
 //!
 //! A result of 0 means that the token 34 is stale, and the transaction must be rolled back.
+//!
+//! The statement writes the row twice: it replaces the name with the key, and then restores it.
+//! Galera locks a row on one node only, and detects a conflict with another node only if the
+//! transaction has changed that row. Changing the token instead could overflow.
 
 use tenure_core::{Fence, ReadToken, StaleToken, Token};
 
@@ -32,7 +37,7 @@ pub use self::FenceCheck as Offer;
 pub fn install(resource: &[u8], token: Token) -> (FenceCheck, Step<'_, Verdict>) {
     let step = match Key::checked(resource) {
         Ok(key) => {
-            let values = [key.into(), resource.into(), token.into(), token.into()];
+            let values = [key.into(), key.into(), resource.into(), token.into()];
             Step::Send(Statement::new(include_str!("fence_raise.sql"), values))
         }
         Err(error) => Step::Done(Err(error)),

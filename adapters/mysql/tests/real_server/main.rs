@@ -3,9 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 mod both_servers;
+mod checks;
 mod connecting;
 mod database;
 mod fence;
+mod galera;
 mod get_lock;
 mod leaders;
 mod lease;

@@ -10,6 +10,7 @@ pub mod cosmos;
 mod curl;
 pub mod etcd;
 mod family;
+pub mod galera;
 pub mod haproxy;
 mod idle;
 pub mod kubernetes;

@@ -19,8 +19,8 @@ pub fn start(options: &[&str]) -> Result<Server> {
     Server::start(MariaDb { options: options.iter().map(|&option| option.to_owned()).collect() })
 }
 
-struct MariaDb {
-    options: Vec<String>,
+pub(crate) struct MariaDb {
+    pub(crate) options: Vec<String>,
 }
 
 impl Recipe for MariaDb {

@@ -3,59 +3,25 @@
 //! The stage `Install` raises the fence in a transaction of its own. The stage `Work` checks the
 //! fence before the caller's block of code runs.
 
-use std::{slice, time::Duration};
-
-use tenure_dialects::fenced::{Answer, Attempt, Call, Claim, Error, Server, Stage, Step};
-use tenure_mysql::mysql_async::{self, Conn, prelude::Queryable as _};
-
-use crate::{
-    asking::{in_time, token},
-    database::Database,
+use tenure_core::Token;
+use tenure_dialects::fenced::{Error, Server, Stage, leaves_commit_unknown};
+use tenure_mysql::{
+    fence,
+    mysql_async::{self, Conn, TxOpts, prelude::Queryable as _},
 };
 
-/// Begins a transaction with the token `number`, runs the fence's statements, and leaves it open.
-///
-/// Returns what the caller would do next: run its `block`, `commit`, `install` the token first, or
-/// retry because the fence's row is `blocked`.
-async fn attempt(client: &mut Conn, stage: Stage, number: u64) -> Result<&'static str, Error> {
-    let claim = Claim { name: b"orders", token: token(number) };
-    let call = Call {
-        dialect: Server::Mysql.dialect(),
-        claims: slice::from_ref(&claim),
-        isolation: None,
-        idle_timeout: None,
-        enclosing: &[],
-        is_in_test_transaction: false,
-    };
-    client.query_drop("BEGIN").await.unwrap();
+use super::server;
+use crate::{
+    asking::{in_time, token},
+    checks::{Check, attempt},
+    database::{Database, client, url},
+};
 
-    let (mut attempt, mut step) = Attempt::start(&call, stage.into(), Duration::MAX);
-    loop {
-        let statement = match step {
-            Step::Send(statement) => statement,
-            Step::RunBlock(_) => return Ok("block"),
-            Step::Commit | Step::CommitAndContinue(_) => return Ok("commit"),
-            Step::RollBackAndContinue(next) if next.blocked_at.is_some() => return Ok("blocked"),
-            Step::RollBackAndContinue(_) => return Ok("install"),
-            Step::Fail(error) => return Err(error),
-        };
-
-        // The values are digits, and the statement is sent as Python's drivers send it.
-        let mut text = statement.to_string();
-        for (value, number) in statement.values().zip(1..) {
-            text = text.replace(&format!("${number}"), &format!("'{value}'"));
-        }
-        step = match client.query_drop(text).await {
-            Ok(()) => {
-                let last_id = client.last_insert_id().unwrap_or(0).to_string();
-                attempt.next(&call, Answer::Done { row: &[&last_id], is_autocommit: false })
-            }
-            Err(mysql_async::Error::Server(error)) => {
-                attempt.next(&call, Answer::Error(&error.code.to_string()))
-            }
-            Err(error) => panic!("{error}"),
-        };
-    }
+/// Returns how often the session has changed a row. An update that changes nothing does not count.
+async fn changes(client: &mut Conn) -> u64 {
+    let status = client.query_first("SHOW SESSION STATUS LIKE 'Handler_update'").await.unwrap();
+    let (_, count): (String, u64) = status.unwrap();
+    count
 }
 
 #[tokio::test]
@@ -95,4 +61,67 @@ async fn a_wait_is_short_and_leaves_the_timeout_of_the_session() {
     assert_eq!(in_time(attempt(&mut client, Stage::Install, 34)).await, Ok("blocked"));
     let own = client.query_first("SELECT @@innodb_lock_wait_timeout").await.unwrap();
     assert_eq!(own, Some(777));
+}
+
+/// Galera certifies only the rows that a transaction has changed.
+#[tokio::test]
+async fn a_check_changes_the_row_but_keeps_its_name_and_token() {
+    let highest = Token::MAX.get();
+
+    for check in Check::ALL {
+        let database = Database::new().await;
+        let mut client = database.client().await;
+        let fences = "SELECT name, token FROM tenure_v1_fence";
+        let expected = [("orders".to_owned(), highest)];
+
+        check.install(&mut client, highest).await;
+        assert_eq!(client.query::<(String, u64), _>(fences).await.unwrap(), expected, "{check:?}");
+
+        for offered in [highest, highest - 1] {
+            let before = changes(&mut client).await;
+            assert_eq!(check.admits(&mut client, offered).await, offered == highest, "{check:?}");
+            assert_eq!(changes(&mut client).await, before + 2, "{check:?}");
+            assert_eq!(client.query::<(String, u64), _>(fences).await.unwrap(), expected);
+            client.query_drop("ROLLBACK").await.unwrap();
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_check_changes_the_row_of_an_empty_name_too() {
+    let database = Database::new().await;
+    let mut client = database.client().await;
+    let mut tx = client.start_transaction(TxOpts::default()).await.unwrap();
+    fence::install(&mut tx, b"", token(33)).await.unwrap();
+    fence::admit(&mut tx, b"", token(33)).await.unwrap();
+
+    // Each of the two changed rows counts twice.
+    assert_eq!(tx.affected_rows(), 4);
+}
+
+#[tokio::test]
+async fn a_commit_that_is_called_refused_has_not_taken_effect() {
+    let (server, mut admin) = server(&[]).await;
+    let setup = "CREATE TABLE one.payments (id INT); CREATE USER app@'127.0.0.1';
+        GRANT ALL ON one.* TO app@'127.0.0.1'";
+    admin.query_drop(setup).await.unwrap();
+    let mut app = client(&url(server.port(), "one").replace("root", "app")).await;
+    app.query_drop("SET lock_wait_timeout = 1").await.unwrap();
+
+    for (obstruct, restore, number) in [
+        ("FLUSH TABLES WITH READ LOCK", "UNLOCK TABLES", 1205),
+        ("SET GLOBAL read_only = ON", "SET GLOBAL read_only = OFF", 1290),
+    ] {
+        app.query_drop("BEGIN; INSERT INTO payments VALUES (1)").await.unwrap();
+        admin.query_drop(obstruct).await.unwrap();
+        let refused = app.query_drop("COMMIT").await;
+        let Err(mysql_async::Error::Server(error)) = refused else { panic!("{refused:?}") };
+        assert_eq!(error.code, number);
+        assert!(!leaves_commit_unknown(Server::Mysql, &number.to_string()));
+
+        // The transaction is not left open for a later commit either.
+        admin.query_drop(restore).await.unwrap();
+        app.query_drop("COMMIT").await.unwrap();
+        assert_eq!(app.query_first("SELECT COUNT(*) FROM payments").await.unwrap(), Some(0));
+    }
 }
