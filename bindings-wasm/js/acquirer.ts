@@ -38,6 +38,7 @@ export class Acquirer {
     this.#exclusive = locking(store);
     this.#waiting = locking(queueOf(store) ?? store);
     this.shared = {
+      store,
       defaults,
       requests: new Set(),
       tokens: new TokenHistory(),

@@ -3,7 +3,7 @@ export { LeaseDeniedError, LeaseLostError, StoreError, TimeLimitError } from "./
 export type { EndReason, StoreErrorKind } from "./errors.js";
 export { Fence, FenceMap, OutOfOrderError, SharedFence, StaleTokenError } from "./fence.js";
 export type { ReadNote, ReadToken } from "./fence.js";
-export type { FencedOptions, TransactionFunctions } from "./fenced/types.js";
+export type { FencedLockOptions, FencedOptions, TransactionFunctions } from "./fenced/types.js";
 export type { HeldLease, TokenWentBack } from "./held-lease.js";
 export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease-group.js";
 export type { Closable } from "./lifetime.js";

@@ -156,9 +156,11 @@ export class Driver implements Caller {
     this.#machine.remember(token);
   }
 
-  /** Starts a time limit for the lease, which must be held. The caller keeps its timer. */
-  startLimit(limit: Micros, hasOwnGrace: boolean): void {
-    this.#machine.startLimit(clock.now(), limit, hasOwnGrace);
+  /** Starts a time limit for the lease, which must be held. The caller keeps its timer. Returns its end. */
+  startLimit(limit: Micros, hasOwnGrace: boolean): Instant {
+    const now = clock.now();
+    this.#machine.startLimit(now, limit, hasOwnGrace);
+    return now + limit;
   }
 
   pollLimit(): LimitStep {

@@ -17,6 +17,10 @@ const endReasons: Record<EndReason, string> = {
 /** The lease has ended or cannot be renewed. Stop the work that it protects. */
 export class LeaseLostError extends Error {
   override readonly name = "LeaseLostError";
+  /** How many fenced transactions of the lease have committed. It is final once the lease's request has rejected. */
+  readonly committed: number = 0;
+  /** Whether another fenced transaction of the lease may have committed, or is still open and may commit. */
+  readonly commitUnknown: boolean = false;
 
   constructor(
     readonly lock: string,

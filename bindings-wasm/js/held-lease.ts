@@ -2,12 +2,13 @@
 import { Alarm } from "./alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError, abandonedError } from "./errors.js";
-import { runFenced } from "./fenced/hook.js";
+import { type LeaseTransactions, fencedMethods } from "./fenced/hook.js";
 import type { FencedBlock, FencedOptions } from "./fenced/types.js";
 import type { DetachStep } from "./generated/types.js";
 import { forgetReleased, stopWithPage } from "./released-leases.js";
+import type { Shared } from "./shared.js";
 import type { Store } from "./store.js";
-import type { Event, Token } from "./vocabulary.js";
+import type { Event, Instant, Token } from "./vocabulary.js";
 
 /** The store granted a token that is not higher than an earlier one, so it has lost data. */
 export type TokenWentBack = Omit<Extract<Event, { kind: "tokenWentBack" }>, "kind">;
@@ -18,8 +19,11 @@ export class HeldLease implements AsyncDisposable {
   readonly mode = "exclusive";
   /** Called by `release` after a loss. @internal */
   declare releaseRemains?: () => Promise<void>;
+  /** @internal */
+  declare readonly transactions?: LeaseTransactions;
   readonly #token: Token;
   readonly #driver: Driver;
+  readonly #shared: Shared;
   readonly #released = deferred<boolean>();
   #state: "held" | "released" | "lost" = "held";
   // These three are created on first use, because most leases never need them.
@@ -28,12 +32,14 @@ export class HeldLease implements AsyncDisposable {
   #error: LeaseLostError | undefined;
   #checkLimit: (() => void) | undefined;
   #limitAlarm: Alarm | undefined;
+  #limitEnd: Instant = Infinity;
 
   /** @internal */
   constructor(
     readonly name: string,
     token: Token,
     driver: Driver,
+    shared: Shared,
     /**
      * Set if the token went backwards. Fences that saw a higher token reject this holder until an operator steps in.
      * No fence can tell it from an earlier holder with the same token.
@@ -42,6 +48,7 @@ export class HeldLease implements AsyncDisposable {
   ) {
     this.#token = token;
     this.#driver = driver;
+    this.#shared = shared;
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
@@ -75,7 +82,11 @@ export class HeldLease implements AsyncDisposable {
   /** Throws `LeaseLostError` if the lease is not held right now. Call it before every step that is not fenced. */
   check(): void {
     this.#checkClock();
-    if (this.#state !== "held") throw (this.#error ??= new LeaseLostError(this.name, "released"));
+    if (this.#state === "held") return;
+
+    this.#error ??= new LeaseLostError(this.name, "released");
+    this.transactions?.describe(this.#error);
+    throw this.#error;
   }
 
   /**
@@ -85,7 +96,8 @@ export class HeldLease implements AsyncDisposable {
    *
    * Before the block, it rejects with `LeaseLostError`, `StaleTokenError` or `FenceTimeoutError`, and with a `TypeError`
    * if a transaction is already open. The block runs at most once, and the call resolves only if it has committed. After
-   * `CommitUnknownError` it may have committed. A later loss of the lease undoes nothing.
+   * `CommitUnknownError` it may have committed. A later loss of the lease undoes nothing, and its `LeaseLostError` counts
+   * the commits. For a lock around a single transaction, use `LockManager.fenced`.
    */
   fenced<Database extends object, T>(database: Database, block: FencedBlock<Database, T>): Promise<T>;
   fenced<Database extends object, T>(
@@ -94,7 +106,7 @@ export class HeldLease implements AsyncDisposable {
     block: FencedBlock<Database, T>,
   ): Promise<T>;
   fenced(...args: unknown[]): Promise<unknown> {
-    return runFenced(this, [{ name: this.name, exclusive: this }], args);
+    return fencedMethods.ofLease(this, args);
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */
@@ -159,13 +171,28 @@ export class HeldLease implements AsyncDisposable {
       }
     };
     const alarm = (this.#limitAlarm = new Alarm(check));
-    this.#driver.startLimit(atMost * 1_000, hasOwnGrace);
+    this.#limitEnd = this.#driver.startLimit(atMost * 1_000, hasOwnGrace);
     (this.#checkLimit = check)();
   }
 
   /** @internal */
   get store(): Store {
     return this.#driver.store;
+  }
+
+  /** What the requests of its manager share. @internal */
+  get shared(): Shared {
+    return this.#shared;
+  }
+
+  /** The errors that it has reported. @internal */
+  get errors(): (LeaseLostError | undefined)[] {
+    return [this.#error, this.#controller?.signal.reason];
+  }
+
+  /** When `atMost` passes, or `Infinity`. @internal */
+  get limitEnd(): Instant {
+    return this.#limitEnd;
   }
 
   /** @internal */
@@ -244,6 +271,7 @@ export class HeldLease implements AsyncDisposable {
   }
 
   #abort(reason: LeaseLostError): void {
+    this.transactions?.describe(reason);
     (this.#controller ??= new AbortController()).abort(reason);
   }
 

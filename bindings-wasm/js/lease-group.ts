@@ -3,7 +3,7 @@
 import { whenAborted } from "./abort.js";
 import { printable } from "./errors.js";
 import type { ReadToken } from "./fence.js";
-import { runFenced } from "./fenced/hook.js";
+import { type LeaseTransactions, fencedMethods } from "./fenced/hook.js";
 import type { FencedBlock, FencedOptions } from "./fenced/types.js";
 import type { HeldLease } from "./held-lease.js";
 import type { Token } from "./vocabulary.js";
@@ -21,6 +21,8 @@ export interface Parts {
 
 /** Leases that are valid only while all of them are. */
 export abstract class LeaseGroup implements AsyncDisposable {
+  /** @internal */
+  declare readonly transactions?: LeaseTransactions;
   readonly #members: readonly Parts[];
   readonly #leases: readonly HeldLease[];
   #signal: AbortSignal | undefined;
@@ -60,7 +62,7 @@ export abstract class LeaseGroup implements AsyncDisposable {
     block: FencedBlock<Database, T>,
   ): Promise<T>;
   fenced(...args: unknown[]): Promise<unknown> {
-    return runFenced(this, this.#members, args);
+    return fencedMethods.ofLease(this, args);
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when anything is lost, and never resolves. */
@@ -79,6 +81,11 @@ export abstract class LeaseGroup implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
     this.workEnded();
+  }
+
+  /** @internal */
+  get members(): readonly Parts[] {
+    return this.#members;
   }
 
   /** @internal */

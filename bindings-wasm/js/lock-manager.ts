@@ -3,6 +3,8 @@ import { Acquirer } from "./acquirer.js";
 import { Acquisition } from "./acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
 import { entropy, toHex } from "./entropy.js";
+import { fencedMethods } from "./fenced/hook.js";
+import type { FencedLockBlock, FencedLockOptions } from "./fenced/types.js";
 import type { HeldLease } from "./held-lease.js";
 import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
 import { type Closable, LIFETIME, Lifetime } from "./lifetime.js";
@@ -50,6 +52,9 @@ type Option<Options, Name> = Name extends keyof Options ? Options[Name] : undefi
 type IfAny<Options, Names, Lease> = [Option<Options, Names>] extends [undefined] ? never : Lease;
 type OrTurn<Options, Lease> = IfAny<Options, "oncePer" | "atLeast" | "period", Turn<Lease> | null>;
 type ByMode<Given> = Given extends "shared" ? ReadLease : HeldLease;
+/** Refuses the options that `Allowed` lacks, which a type parameter would accept. */
+type Known<Options, Allowed> = { [Name in Exclude<keyof Options, keyof Allowed>]: never };
+type Writer<Options> = Options extends { limit: number } ? Permit : HeldLease | IfAny<Options, "limit", Permit>;
 /** Accepts only options that may ask for more than `LockOptions` can. */
 type MayExtend<Options> = [keyof Options & (keyof ModeOptions | keyof PeriodOptions | "atMost")] extends [never]
   ? never
@@ -119,6 +124,9 @@ export class LockManager implements AsyncDisposable {
    * Acquires the lock, runs `callback`, releases the lock and returns the callback's result. Rejects with
    * `LeaseLostError` as soon as the lease is lost, or if the release finds it gone; `lease.signal` has aborted by then.
    * If `callback` throws, the signal aborts before the release.
+   *
+   * If a transaction of `lease.fenced` is open, it first waits for that, but not beyond `atMost`. The `LeaseLostError`
+   * says how many have committed.
    */
   request<T>(name: string, callback: Callback<HeldLease, T>): Promise<T>;
   request<T, const Options extends Extended>(
@@ -160,6 +168,41 @@ export class LockManager implements AsyncDisposable {
     const leases = await this.acquireAll(names, options);
     if (!leases) warnOfUnseenNull(callback, undefined, this.#warn);
     return runUnder(leases, options?.signal, callback);
+  }
+
+  /**
+   * Acquires the lock, runs `block` in a fenced PostgreSQL transaction as `HeldLease.fenced` does, commits and releases
+   * the lock. An array of names takes a multi-lock. A busy lock gives `LeaseDeniedError`, also with `ifAvailable`.
+   *
+   * It resolves only if the transaction has committed. Every error means that it has not, except `CommitUnknownError`
+   * and that of your own after-commit hook. A loss during the block aborts `lease.signal`, but the block goes on and
+   * commits. That loss, or a failed release, goes to `onWarning`. If `atMost` passes during the block or its commit, the
+   * call rejects with `CommitUnknownError`, and the block may still commit.
+   */
+  fenced<Database extends object, T>(
+    name: string,
+    database: Database,
+    block: FencedLockBlock<Database, HeldLease, T>,
+  ): Promise<T>;
+  fenced<Database extends object, T>(
+    names: Members & object,
+    database: Database,
+    block: FencedLockBlock<Database, MultiLease, T>,
+  ): Promise<T>;
+  fenced<Database extends object, T, const Options extends FencedLockOptions = {}>(
+    name: string,
+    database: Database,
+    options: Options & Known<Options, FencedLockOptions>,
+    block: FencedLockBlock<Database, Writer<Options>, T>,
+  ): Promise<T>;
+  fenced<Database extends object, T>(
+    names: Members & object,
+    database: Database,
+    options: Omit<FencedLockOptions, keyof ModeOptions>,
+    block: FencedLockBlock<Database, MultiLease, T>,
+  ): Promise<T>;
+  fenced(...args: unknown[]): Promise<unknown> {
+    return fencedMethods.ofManager(this, args);
   }
 
   /**
@@ -334,17 +377,28 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
     if (running) onWork?.(running);
     if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
     result = await (running ? Promise.race([running, lease.lost()]) : returned);
+    if (lease.transactions) await lease.transactions.close();
     lease.throwIfLost();
   } catch (error) {
     // Tasks that the callback has started may still be running.
     lease.stopWork(error);
-    const release = () => lease.release();
-    // After a loss, the rest of a group still protects the work until that has stopped.
-    if (running && lease instanceof LeaseGroup) void running.then(release, release);
-    else await release();
+    try {
+      if (lease.transactions) await lease.transactions.close(error);
+    } finally {
+      const release = () => lease.release();
+      // After a loss, the rest of a group still protects the work until that has stopped.
+      if (running && lease instanceof LeaseGroup) void running.then(release, release);
+      else await release();
+    }
     throw error;
   }
-  await ("done" in lease ? (lease as Turn).done() : lease.release());
+
+  try {
+    await ("done" in lease ? (lease as Turn).done() : lease.release());
+  } finally {
+    // A task of the callback may have made the lease's first call while a period was recorded.
+    if (lease.transactions) await lease.transactions.close();
+  }
   lease.workEnded();
   lease.throwIfGone();
   return result;

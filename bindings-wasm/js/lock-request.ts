@@ -216,7 +216,7 @@ export class LockRequest implements Listener, Part {
 
     shared.tokens.record(name, token);
     shared.nesting.granted(this.#callersName);
-    this.#lease = new HeldLease(name, token, this.#driver, this.#tokenWentBack);
+    this.#lease = new HeldLease(name, token, this.#driver, shared, this.#tokenWentBack);
     this.#listener.granted(this.#lease);
   }
 

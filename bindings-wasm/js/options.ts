@@ -31,8 +31,8 @@ export interface LeaseOptions {
 export interface ManagerOptions extends LeaseOptions {
   /**
    * Receives the warnings about unknown options, callbacks that cannot see a `null` lease, requests that seem to be
-   * nested, and scheduled jobs, such as an unexpected skip, and those of a store that is given as a URL. Default:
-   * `console.warn`.
+   * nested, scheduled jobs, such as an unexpected skip, and failures after the commit of `fenced`, and those of a store
+   * that is given as a URL. Default: `console.warn`.
    */
   onWarning?: ((message: string) => void) | undefined;
 }

@@ -9,7 +9,7 @@ import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "./
 import type { HeldLease } from "./held-lease.js";
 import { instance } from "./module.js";
 import type { RequestOptions } from "./options.js";
-import { unlessAborted } from "./stores/self-check.js";
+import { unlessAborted, warnEachTime } from "./stores/self-check.js";
 import type { Shared } from "./shared.js";
 import type { Store } from "./store.js";
 
@@ -177,9 +177,7 @@ export class Period {
   }
 
   #warn(message: string): void {
-    const { onWarning } = this.#shared.defaults;
-    if (onWarning) onWarning(message);
-    else console.warn(`tenure: ${message}`);
+    warnEachTime(this.#shared.defaults, message);
   }
 }
 

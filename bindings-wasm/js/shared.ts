@@ -2,11 +2,13 @@ import type { ErrorReporter } from "./error-reporter.js";
 import type { NestingCheck } from "./nesting.js";
 import type { ManagerOptions } from "./options.js";
 import type { Role } from "./role.js";
+import type { Store } from "./store.js";
 import type { TokenHistory } from "./token-history.js";
 import type { Token } from "./vocabulary.js";
 
 /** What the requests of one manager share. */
 export interface Shared {
+  readonly store: Store;
   readonly defaults: ManagerOptions;
   /** The requests that wait or hold, in the order in which they were made. */
   readonly requests: Set<Listed>;

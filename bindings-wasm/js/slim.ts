@@ -1,7 +1,7 @@
 // Everything, without the WebAssembly module: `init` says where that is.
 import { acceptUrls } from "./arguments.js";
-import { fenced } from "./fenced/call.js";
 import { provideFenced } from "./fenced/hook.js";
+import { FENCED_METHODS } from "./fenced/methods.js";
 import { createBindings } from "./generated/glue/tenure.js";
 import { LockManager as Manager } from "./lock-manager.js";
 import { provide } from "./module.js";
@@ -10,6 +10,7 @@ import { storeFromUrl } from "./stores/url.js";
 
 export * from "./common.js";
 export { CommitUnknownError, FenceTimeoutError } from "./fenced/errors.js";
+export { fenced } from "./fenced/of-token.js";
 export { Lease } from "./lease.js";
 export { fromFunction } from "./store.js";
 export type { Call } from "./store.js";
@@ -43,7 +44,7 @@ export type LockManager = Manager;
 /** Enables URLs and `fenced`. A bundler drops this call, and so the stores, if `LockManager` is not imported. */
 function withAllStores(): typeof Manager {
   acceptUrls(storeFromUrl);
-  provideFenced(fenced);
+  provideFenced(FENCED_METHODS);
   return Manager;
 }
 

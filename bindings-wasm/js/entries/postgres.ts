@@ -1,13 +1,14 @@
 import "../generated/modules/lease.js";
 import "../generated/modules/postgres.js";
 
-import { fenced } from "../fenced/call.js";
 import { provideFenced } from "../fenced/hook.js";
+import { FENCED_METHODS } from "../fenced/methods.js";
 
-provideFenced(fenced);
+provideFenced(FENCED_METHODS);
 
 export * from "../common.js";
 export { CommitUnknownError, FenceTimeoutError } from "../fenced/errors.js";
+export { fenced } from "../fenced/of-token.js";
 export type { PostgresClient } from "../stores/postgres/database.js";
 export { PostgresDocuments } from "../stores/postgres/documents.js";
 export { PostgresFence } from "../stores/postgres/fence.js";

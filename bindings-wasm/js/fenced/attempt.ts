@@ -4,15 +4,22 @@ import { staleToken } from "../fence.js";
 import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } from "../generated/types.js";
 import { wasm } from "../module.js";
 import { run } from "../stores/converse.js";
+import type { CommitState } from "./caller.js";
 import { type Client, sqlStateOf } from "./clients.js";
-import { CommitUnknownError, FenceTimeoutError, about } from "./errors.js";
-import { RolledBackError } from "./pg.js";
+import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
+import { AfterCommitError, RolledBackError } from "./endings.js";
 
 /** The outcomes that are no failure. @internal */
 export type Continuation = Extract<FencedOutcome, { kind: "commit" | "commitAndContinue" | "rollBackAndContinue" }>;
 
-/** Runs the user's block. `id` is PostgreSQL's ID of the transaction. @internal */
-export type RunBlock = (transaction: unknown, id: number) => Promise<void>;
+/** The call that makes an attempt. @internal */
+export interface AttemptOwner {
+  /** Throws to end the attempt. */
+  beforeStatement(): void;
+  /** Runs the user's block. `id` is PostgreSQL's ID of the transaction. */
+  runBlock(transaction: unknown, id: number): Promise<void>;
+  warn(message: string): void;
+}
 
 /** Anything can be thrown, even `undefined`. */
 interface Thrown {
@@ -20,16 +27,18 @@ interface Thrown {
 }
 
 const COMMIT_UNKNOWN =
-  "the connection failed during the commit, so the outcome of the fenced transaction is unknown: read the data " +
-  "before you repeat the work";
+  "the server or the connection failed during the commit, so the outcome of the fenced transaction is unknown: " +
+  "read the data before you repeat the work";
+
+const REPEATED =
+  "runTransaction called its work again instead of reporting how the commit ended, so the outcome of the fenced " +
+  "transaction is unknown: read the data before you repeat the work";
+
+const NOT_GIVEN_BACK = "a transaction of fenced() has committed, but the client failed to give its connection back";
 
 const ENDED_EARLY =
   "the client ended the fenced transaction before its block did, and later statements were not fenced: let the " +
   "call commit or roll back";
-
-const ROLLED_BACK =
-  "the fenced transaction was rolled back, because a statement failed after its block had returned: await every " +
-  "statement in the block";
 
 const NOT_ONCE = "runTransaction must call its work exactly once, and wait for it";
 
@@ -37,19 +46,26 @@ const NOT_ONCE = "runTransaction must call its work exactly once, and wait for i
 export class Attempt {
   readonly #client: Client;
   readonly #question: FencedQuestion;
-  readonly #runBlock: RunBlock;
+  readonly #owner: AttemptOwner;
   /** The statements and the block, once the client has begun the transaction. */
   #conversation: Promise<Continuation> | undefined;
   #isCommitting = false;
+  #isRepeated = false;
+  #commitState: CommitState = "notCommitted";
   /** Whether the client has ended the transaction. After a disconnect, some do that while the block runs. */
   #hasEnded = false;
   #transactionError: Thrown | undefined;
   #statementError: Thrown | undefined;
 
-  constructor(client: Client, question: FencedQuestion, runBlock: RunBlock) {
+  constructor(client: Client, question: FencedQuestion, owner: AttemptOwner) {
     this.#client = client;
     this.#question = question;
-    this.#runBlock = runBlock;
+    this.#owner = owner;
+  }
+
+  /** Whether the block's transaction has committed. Read it once `run` has settled. */
+  get commitState(): CommitState {
+    return this.#commitState;
   }
 
   /** Resolves once the transaction has ended as the result says. */
@@ -65,14 +81,21 @@ export class Attempt {
     const next = await this.#conversation;
     if (next?.kind === "rollBackAndContinue") return next;
 
-    if (next && this.#isCommitting && !this.#transactionError) return next;
-    throw next?.kind === "commit" && this.#isCommitting ? this.#commitError() : this.#earlyEnd();
+    if (!next || !this.#isCommitting) throw this.#earlyEnd();
+
+    const error = this.#transactionError?.error;
+    const hasCommitted = !this.#transactionError || error instanceof AfterCommitError;
+    if (!hasCommitted || this.#isRepeated) throw next.kind === "commit" ? this.#commitError() : this.#earlyEnd();
+
+    if (next.kind === "commit") this.#commitState = "committed";
+    if (error instanceof AfterCommitError) this.#reportAfterCommit(error);
+    return next;
   }
 
   /** Rejects to make the client roll back. */
   async #work(transaction: unknown): Promise<void> {
     if (this.#conversation || this.#hasEnded) {
-      this.#isCommitting = false;
+      this.#isRepeated = true;
       throw new TypeError(NOT_ONCE);
     }
 
@@ -101,10 +124,11 @@ export class Attempt {
     if (this.#hasEnded) throw this.#earlyEnd();
 
     if (message.kind === "block") {
-      await this.#runBlock(transaction, message.transaction);
+      await this.#owner.runBlock(transaction, message.transaction);
       return { row: [] };
     }
 
+    this.#owner.beforeStatement();
     try {
       return { row: firstRow(await this.#client.query(transaction, message.text, message.values)) };
     } catch (error) {
@@ -139,15 +163,26 @@ export class Attempt {
 
   #commitError(): unknown {
     const error = this.#transactionError?.error;
-    if (error instanceof RolledBackError) return new Error(this.#about(ROLLED_BACK));
-    if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
-    return new CommitUnknownError(this.#about(COMMIT_UNKNOWN), { cause: error });
+    if (!this.#isRepeated) {
+      if (error instanceof RolledBackError) return new Error(this.#about(error.message));
+      if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
+    }
+
+    this.#commitState = "unknown";
+    return new CommitUnknownError(this.#about(this.#isRepeated ? REPEATED : COMMIT_UNKNOWN), { cause: error });
+  }
+
+  /** Only an error of the application's own code, such as its after-commit hook, is passed on. */
+  #reportAfterCommit({ cause }: AfterCommitError): void {
+    if (this.#client.isApplicationCode) throw cause;
+    this.#owner.warn(this.#about(`${NOT_GIVEN_BACK}: ${messageOf(cause)}`));
   }
 
   /** Returns the error for a transaction that the client has ended before the dialect asked for that. */
   #earlyEnd(): unknown {
-    if (this.#transactionError) return this.#transactionError.error;
-    return this.#conversation ? new Error(this.#about(ENDED_EARLY)) : new TypeError(NOT_ONCE);
+    const error = this.#transactionError?.error;
+    if (this.#transactionError) return error instanceof AfterCommitError ? error.cause : error;
+    return this.#conversation && !this.#isRepeated ? new Error(this.#about(ENDED_EARLY)) : new TypeError(NOT_ONCE);
   }
 
   #about(message: string, claim = 0): string {

@@ -2,6 +2,7 @@
 import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
+import { notingCommit } from "./endings.js";
 import {
   type PgClient,
   alreadyOpen,
@@ -10,6 +11,7 @@ import {
   listenToErrors,
   onIdleClient,
   pgTransaction,
+  refuseOpenTransaction,
 } from "./pg.js";
 import type { FencedOptions } from "./types.js";
 
@@ -23,6 +25,12 @@ export interface Client {
   query(transaction: any, text: string, values: string[]): PromiseLike<unknown>;
   /** Awaits what a block has returned, if the client has its own convention for that. */
   settle?(returned: unknown): unknown;
+  /** Throws if the client is known to be in the application's transaction, without sending anything. */
+  refuseOpenTransaction?(): void;
+  /** Whether its transactions may run on the one connection that the application's other statements use. */
+  readonly mayBeSingle?: boolean;
+  /** Whether `transaction` is the application's own function. */
+  readonly isApplicationCode?: boolean;
 }
 
 const PLACEHOLDER = /\$\d/g;
@@ -76,6 +84,8 @@ export function sqlStateOf(error: unknown, depth = 0): string {
 function custom(functions: any, options: FencedOptions): Client {
   return {
     pool: functions,
+    mayBeSingle: true,
+    isApplicationCode: true,
     transaction: (work) =>
       confirmingCommit((watch) => {
         const watchedWork = (transaction: any) => {
@@ -93,19 +103,21 @@ function pgPool(pool: any, options: FencedOptions): Client {
   const begin = `BEGIN ${modesOf(options)}`.trim();
   return {
     pool,
-    async transaction(work) {
-      const client: PgClient = await pool.connect();
-      const release = client.release!;
-      client.release = refuseRelease;
+    transaction: (work) =>
+      notingCommit(async (committed) => {
+        const client: PgClient = await pool.connect();
+        const release = client.release!;
+        client.release = refuseRelease;
 
-      let isBroken = false;
-      try {
-        await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true)));
-      } finally {
-        client.release = release;
-        client.release(isBroken);
-      }
-    },
+        let isBroken = false;
+        try {
+          await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true)));
+          committed();
+        } finally {
+          client.release = release;
+          client.release(isBroken);
+        }
+      }),
     query: (client, text, values) => client.query(text, values),
   };
 }
@@ -119,6 +131,8 @@ function pgClient(client: any, options: FencedOptions): Client {
   const begin = `BEGIN ${modesOf(options)}`.trim();
   return {
     pool: client,
+    mayBeSingle: true,
+    refuseOpenTransaction: () => refuseOpenTransaction(client),
     transaction: (work) => onIdleClient(client, () => pgTransaction(client, begin, work)),
     query: (_, text, values) => client.query(text, values),
   };
@@ -171,6 +185,10 @@ function drizzle(db: any, options: FencedOptions): Client {
   const isSingleClient = hasQuery(driver) && "connection" in driver;
   return {
     pool: driver ?? db,
+    mayBeSingle: isSingleClient,
+    refuseOpenTransaction() {
+      if (isSingleClient) refuseOpenTransaction(driver as PgClient);
+    },
     transaction: (work) =>
       isSingleClient ? onIdleClient(driver as PgClient, () => transaction(work)) : transaction(work),
     // This stands in for the result of Drizzle's `sql` tag, which cannot be imported.
@@ -203,25 +221,31 @@ function kysely(db: any, options: FencedOptions): Client {
   const [unknown] = Object.keys(others);
   if (unknown) throw new TypeError(`Kysely's transactions have an isolationLevel and an accessMode, but no ${unknown}`);
 
-  let builder = db.transaction();
-  if (isolationLevel) builder = builder.setIsolationLevel(isolationLevel);
-  if (accessMode) builder = builder.setAccessMode(accessMode);
+  const transactionOn = async (connection: any, work: (transaction: any) => Promise<void>) => {
+    let builder = connection.transaction();
+    if (isolationLevel) builder = builder.setIsolationLevel(isolationLevel);
+    if (accessMode) builder = builder.setAccessMode(accessMode);
+
+    let stopCatching = () => {};
+    try {
+      await builder.execute(async (transaction: any) => {
+        if (options.idleTimeout !== undefined) {
+          stopCatching = await transaction.getExecutor().provideConnection(catchErrorsBehind);
+        }
+        await work(transaction);
+      });
+    } finally {
+      stopCatching();
+    }
+  };
 
   return {
     pool: db,
-    async transaction(work) {
-      let stopCatching = () => {};
-      try {
-        await builder.execute(async (transaction: any) => {
-          if (options.idleTimeout !== undefined) {
-            stopCatching = await transaction.getExecutor().provideConnection(catchErrorsBehind);
-          }
-          await work(transaction);
-        });
-      } finally {
-        stopCatching();
-      }
-    },
+    // Taking the connection separately tells a failed commit from a failure to give the connection back.
+    transaction: (work) =>
+      notingCommit((committed) =>
+        db.connection().execute((connection: any) => transactionOn(connection, work).then(committed)),
+      ),
     query(transaction, sql, parameters) {
       const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
       return transaction.executeQuery({ sql, parameters, query, queryId: { queryId: "tenure" } });

@@ -1,12 +1,14 @@
 // Tells which fenced blocks a call is inside. A runtime without `AsyncLocalStorage` reports none.
 import type { AsyncLocalStorage } from "node:async_hooks";
 
-import type { FencedLease } from "./hook.js";
+import type { Caller } from "./caller.js";
 import type { FencedQueue } from "./queue.js";
 
 /** A block that is running. @internal */
 export interface OpenBlock {
-  readonly lease: FencedLease;
+  readonly caller: Caller;
+  /** The names of the fences that its transaction has locked. */
+  readonly fences: readonly string[];
   readonly pool: object;
   /** PostgreSQL's ID of its transaction. */
   readonly transaction: number;
@@ -20,9 +22,9 @@ let context: AsyncLocalStorage<OpenBlock[]> | undefined;
 /** A timer or task that a block has started keeps its context after the block's end. */
 const running = new WeakSet<OpenBlock>();
 
-/** @internal */
-export function openBlocksOf(lease: FencedLease): OpenBlock[] {
-  return openBlocks().filter((block) => block.lease === lease);
+/** Returns the blocks that the caller is inside, from the outermost to the innermost. @internal */
+export function openBlocks(): OpenBlock[] {
+  return context?.getStore()?.filter((block) => running.has(block)) ?? [];
 }
 
 /** @internal */
@@ -35,10 +37,6 @@ export async function runInside<T>(block: OpenBlock, work: () => Promise<T>): Pr
   } finally {
     running.delete(block);
   }
-}
-
-function openBlocks(): OpenBlock[] {
-  return context?.getStore()?.filter((block) => running.has(block)) ?? [];
 }
 
 function createContext(): AsyncLocalStorage<OpenBlock[]> | undefined {

@@ -1,35 +1,31 @@
-// Connects `lease.fenced` to its implementation, which only the entry points with PostgreSQL contain.
-
-/** A lease that belongs to a `Claimed` name. @internal */
-interface Part {
-  readonly grantedToken: bigint;
-  /** In µs. Read it only while the lease is held. */
-  readonly ttl: number;
-}
-
-/** One name of a lease, as in `Parts`. @internal */
-export interface Claimed {
-  readonly name: string;
-  readonly exclusive?: Part;
-  readonly shared?: Part;
-  readonly slot?: number;
-  readonly slotToken?: bigint | undefined;
-}
+// Connects the methods `fenced` to their implementation, which only the entry points with PostgreSQL contain.
+import type { LeaseLostError } from "../errors.js";
 
 /** @internal */
-export interface FencedLease {
-  check(): void;
+export interface FencedMethods {
+  ofLease(lease: object, args: unknown[]): Promise<unknown>;
+  ofManager(locks: object, args: unknown[]): Promise<unknown>;
+}
+
+/** What a lease knows of its fenced transactions. It has none until its first call of `fenced`. @internal */
+export interface LeaseTransactions {
+  /** Writes the figures into a new error of the lease, and keeps them up to date. */
+  describe(error: LeaseLostError): void;
+  /**
+   * Refuses further blocks, and waits for the open transactions. The figures are final afterwards. If the time limit
+   * comes first, it rejects with the lease's error, to which it adds the work's own `failure`.
+   */
+  close(failure?: unknown): Promise<void>;
 }
 
 /** @internal */
-export type RunFenced = (lease: FencedLease, names: readonly Claimed[], args: unknown[]) => Promise<any>;
+export let fencedMethods: FencedMethods = { ofLease: refuse, ofManager: refuse };
 
 /** @internal */
-export let runFenced: RunFenced = async () => {
+export function provideFenced(methods: FencedMethods): void {
+  fencedMethods = methods;
+}
+
+async function refuse(): Promise<never> {
   throw new TypeError('fenced() needs the code for PostgreSQL: add `import "tenure/postgres"`');
-};
-
-/** @internal */
-export function provideFenced(run: RunFenced): void {
-  runFenced = run;
 }

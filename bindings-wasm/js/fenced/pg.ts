@@ -3,6 +3,8 @@
 // When the server ends a session, a `pg` client emits `error`. A pool does not listen while the client is checked out,
 // so without a listener of ours, the option `idleTimeout` would end the process.
 import { type PostgresClient, databaseOf } from "../stores/postgres/database.js";
+import { openBlocks } from "./enclosing.js";
+import { RolledBackError, notingCommit } from "./endings.js";
 
 /** @internal */
 export interface PgClient extends PostgresClient {
@@ -35,10 +37,18 @@ const taken = new WeakSet<PgClient>();
 
 /** @internal */
 export function alreadyOpen(): TypeError {
-  return new TypeError(
-    "a transaction is already open, so the fenced one could not commit by itself: end it first, or pass the pool or " +
-      "client that it came from",
-  );
+  // Inside a block, a second transaction from the pool would commit separately, and so split a transfer in two.
+  const advice =
+    openBlocks().length > 0
+      ? "go on in the open one, and to fence it with several locks, use a multi-lock, as in locks.fenced([a, b], …)"
+      : "end it first, or use a multi-lock if it is another lease's fenced transaction";
+  return new TypeError(`a transaction is already open, so the fenced one could not commit by itself: ${advice}`);
+}
+
+/** Throws if a single client is known to be in a transaction that a new call could not wait for. @internal */
+export function refuseOpenTransaction(client: PgClient): void {
+  const isAnotherCalls = taken.has(client) && openBlocks().length === 0;
+  if (databaseOf(client).inTransaction() && !isAnotherCalls) throw alreadyOpen();
 }
 
 /** Runs `action` on a single client, unless that is in a transaction. @internal */
@@ -58,14 +68,12 @@ export async function onIdleClient(client: PgClient, action: () => PromiseLike<u
   }
 }
 
-/** PostgreSQL has answered `COMMIT` with a rollback. @internal */
-export class RolledBackError extends Error {}
-
 /**
  * Runs `transaction`, which passes its client to `watch` after `BEGIN`, and rejects if that has ended in a rollback.
  *
  * A statement that the block did not await can fail between the fence's last statement and `COMMIT`. PostgreSQL then
- * rolls back without an error, and only the tag of its reply shows that.
+ * rolls back without an error, and only the tag of its reply shows that. The tag also shows whether an error of
+ * `transaction` came after the commit.
  * @internal
  */
 export async function confirmingCommit(
@@ -82,16 +90,19 @@ export async function confirmingCommit(
     if (status === IDLE) finalTag ??= lastTag;
   };
 
-  try {
-    await transaction((client) => {
-      connection = typeof client?.connection?.off === "function" ? client.connection : undefined;
-      connection?.on("commandComplete", onComplete);
-      connection?.on("readyForQuery", onReady);
-    });
-  } finally {
-    connection?.off("commandComplete", onComplete);
-    connection?.off("readyForQuery", onReady);
-  }
+  await notingCommit(async (committed) => {
+    try {
+      await transaction((client) => {
+        connection = typeof client?.connection?.off === "function" ? client.connection : undefined;
+        connection?.on("commandComplete", onComplete);
+        connection?.on("readyForQuery", onReady);
+      });
+    } finally {
+      connection?.off("commandComplete", onComplete);
+      connection?.off("readyForQuery", onReady);
+      if (finalTag === "COMMIT") committed();
+    }
+  });
 
   if (finalTag === "ROLLBACK") throw new RolledBackError();
 }

@@ -1,19 +1,21 @@
-// Makes the fenced transactions of one lease run one at a time, in FIFO order. If they waited for the fence's row in
-// the database, they would fill the application's pool, which the lease's renewals may need too.
+// Makes the fenced transactions of one lease, or for one name, run one at a time, in FIFO order. If they waited for the
+// fence's row in the database, they would fill the application's pool, which renewals may need too.
 import { Alarm } from "../alarm.js";
 import { clock } from "../clock.js";
+import { deferred } from "../held-lease.js";
 import type { Instant, Micros } from "../vocabulary.js";
+import { Heartbeat } from "../workers.js";
 import { FenceTimeoutError, about } from "./errors.js";
 
 /** How often a waiting call checks its lease. */
 const CHECK_INTERVAL: Micros = 1_000_000;
 
 const BEHIND_BLOCK =
-  "timed out waiting for the fence, which is blocked by an earlier fenced transaction of this lease; if that one " +
-  "waits for this call, they are nested, which cannot work";
+  "timed out waiting for the fence, which is blocked by an earlier fenced transaction in this process; if that " +
+  "one waits for this call, they are nested, which cannot work";
 
 const BEHIND_WAIT =
-  "timed out waiting for the fence, behind an earlier call of this lease that is waiting for a connection, or is " +
+  "timed out waiting for the fence, behind an earlier call in this process that is waiting for a connection, or is " +
   "blocked by another holder's transaction";
 
 /** One call in a queue. @internal */
@@ -28,11 +30,22 @@ export interface Place {
 /** @internal */
 export class FencedQueue {
   /** The function that gives each waiting call its turn, oldest first. */
-  readonly #waiters = new Set<() => void>();
-  #isTaken = false;
+  readonly #waiters = new Map<Place, () => void>();
+  /** Set if the calls can belong to several HTTP requests of a Worker, whose runtime cancels them without notice. */
+  readonly #heartbeats: WeakMap<Place, Heartbeat> | undefined;
+  /** The call that has the turn. */
+  #current: Place | undefined;
   #isBlockRunning = false;
   /** When a block last began or ended. */
   #changedAt: Instant = 0;
+
+  constructor({ spansRequests = false } = {}) {
+    this.#heartbeats = spansRequests ? new WeakMap() : undefined;
+  }
+
+  get isIdle(): boolean {
+    return this.#current === undefined;
+  }
 
   /**
    * Returns how much longer a call may wait, in the queue or in the database.
@@ -47,52 +60,67 @@ export class FencedQueue {
 
   /** Resolves at the call's turn, which lasts until `leave`. */
   async enter(place: Place): Promise<void> {
-    if (this.#isTaken) {
-      await this.#wait(place);
+    this.#heartbeats?.set(place, new Heartbeat(() => this.#skipCancelled()));
+    this.#skipCancelled();
+    if (this.isIdle) {
+      this.#current = place;
+      return;
     }
-    this.#isTaken = true;
+
+    try {
+      await this.#wait(place);
+    } catch (error) {
+      this.leave(place);
+      throw error;
+    }
   }
 
   beginBlock(): void {
     this.#setBlockRunning(true);
   }
 
-  leave(): void {
+  leave(place: Place): void {
+    this.#heartbeats?.get(place)?.stop();
+    if (this.#current === place) this.#passTurn();
+  }
+
+  #skipCancelled(): void {
+    while (this.#current && this.#heartbeats?.get(this.#current)?.isOverdue) this.#passTurn();
+  }
+
+  #passTurn(): void {
     if (this.#isBlockRunning) {
       this.#setBlockRunning(false);
     }
 
-    const [next] = this.#waiters;
+    const [next] = this.#waiters.keys();
+    this.#current = next;
     if (next) {
-      next();
-    } else {
-      this.#isTaken = false;
+      this.#waiters.get(next)!();
+      this.#waiters.delete(next);
     }
   }
 
-  #wait(place: Place): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const stopWaiting = () => {
-        alarm.clear();
-        this.#waiters.delete(takeTurn);
-      };
-      const takeTurn = () => {
-        stopWaiting();
-        resolve();
-      };
-      const review = () => {
-        try {
-          alarm.set(this.#nextReview(place));
-        } catch (error) {
-          stopWaiting();
-          reject(error);
-        }
-      };
+  async #wait(place: Place): Promise<void> {
+    const turn = deferred<void>();
+    const review = () => {
+      try {
+        alarm.set(this.#nextReview(place));
+      } catch (error) {
+        this.#waiters.delete(place);
+        turn.reject(error);
+      }
+    };
 
-      const alarm = new Alarm(review);
-      this.#waiters.add(takeTurn);
-      review();
-    });
+    const alarm = new Alarm(review);
+    this.#waiters.set(place, turn.resolve);
+    review();
+    try {
+      await turn.promise;
+    } finally {
+      // In a Worker, only the HTTP request that has set a timer can clear it.
+      alarm.clear();
+    }
   }
 
   /** Throws if the call must stop waiting. */

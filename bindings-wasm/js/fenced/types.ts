@@ -1,8 +1,12 @@
-// The arguments of `lease.fenced`. The clients are described by their shape, so that none is a dependency.
+// The arguments of `fenced`. The clients are described by their shape, so that none is a dependency.
+import type { ModeOptions, MultiOptions } from "../options.js";
 
 /** The options of a fenced transaction. Times are in milliseconds. */
 export interface FencedOptions {
-  /** How long to wait behind one other transaction. The block's own statements have no such limit. Default: two TTLs. */
+  /**
+   * How long to wait behind one other transaction. It limits neither the wait for the lock nor the block's own
+   * statements. Default: two TTLs, or 60 s without a lease.
+   */
   timeout?: number | undefined;
   /**
    * Makes PostgreSQL end the session if the transaction sends nothing for this long, so that a paused holder does not
@@ -16,7 +20,15 @@ export interface FencedOptions {
   transaction?: string | object | undefined;
 }
 
-/** Adapts any other PostgreSQL client to `lease.fenced`. */
+/** The options of `LockManager.fenced`: those of the lock, without periods and readers, and those of the transaction. */
+export interface FencedLockOptions extends MultiOptions, ModeOptions, FencedOptions {
+  /** Does not wait for another holder: the call rejects with `LeaseDeniedError` if the lock is held. */
+  ifAvailable?: boolean | undefined;
+  /** A reader has no token for writes. */
+  mode?: "exclusive" | undefined;
+}
+
+/** Adapts any other PostgreSQL client to `fenced`. */
 export interface TransactionFunctions<Transaction> {
   /** Calls `work` once in a new transaction, and commits if it resolves. `options` is the call's `transaction` option. */
   runTransaction(work: (transaction: Transaction) => Promise<void>, options: any): PromiseLike<unknown>;
@@ -49,3 +61,9 @@ type PgClientOf<Database> = Database extends {
 
 /** The work of a fenced transaction. */
 export type FencedBlock<Database, T> = (transaction: TransactionOf<Database>) => T | PromiseLike<T>;
+
+/** The work of `LockManager.fenced`, which also gets the lease. */
+export type FencedLockBlock<Database, Lease, T> = (
+  transaction: TransactionOf<Database>,
+  lease: Lease,
+) => T | PromiseLike<T>;

@@ -23,10 +23,15 @@ export function warner({ onWarning }: StoreOptions): Warn {
   const seen = onWarning ? new Set<string>() : printed;
   return (message) => {
     if (seen.has(message)) return;
-    if (onWarning) onWarning(message);
-    else console.warn(`tenure: ${message}`);
+    warnEachTime({ onWarning }, message);
     seen.add(message);
   };
+}
+
+/** Reports an event, which unlike a setting is worth a warning each time. */
+export function warnEachTime({ onWarning }: StoreOptions, message: string): void {
+  if (onWarning) onWarning(message);
+  else console.warn(`tenure: ${message}`);
 }
 
 /** Returns the `warner` of a new store, after warning about options other than `onWarning` and the `known` ones. */
