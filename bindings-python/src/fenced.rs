@@ -6,21 +6,23 @@ use pyo3::{
     exceptions::{PyRuntimeError, PyValueError},
     prelude::*,
     pybacked::{PyBackedBytes, PyBackedStr},
+    types::PyInt,
 };
-use tenure::{FenceError, Token};
+use tenure::{FenceError, LockName, Token};
 use tenure_dialects::fenced::{
-    self as dialect, Answer, Attempt, Call, Claim, Error, Isolation, Progress, Server, Stage, Step,
+    self as dialect, Answer, Attempt, Call, Claim, Commits, Error, Isolation, Progress, Server,
+    Stage, Step,
 };
 use tenure_support::{fenced_queue, locked};
 
-use crate::{convert::duration, operation::Operation};
+use crate::{convert::duration, operation::Operation, store::to_token};
 
 /// The name of a step, and for a statement its text and values. A failure has its message as the text,
 /// and its kind and the index of its claim as the values.
 type RawStep = (&'static str, String, Vec<String>);
 
-/// The fenced transactions of one lease on one database.
-#[pyclass(frozen, module = "tenure._native")]
+/// The fenced transactions of one lease, or of one name's received tokens, on one database.
+#[pyclass(frozen, weakref, module = "tenure._native")]
 #[derive(Default)]
 pub(crate) struct FencedQueue(fenced_queue::FencedQueue);
 
@@ -107,6 +109,9 @@ impl FencedCall {
     const DEFAULT_TIMEOUT_IN_TTLS: u32 = dialect::DEFAULT_TIMEOUT_IN_TTLS;
 
     #[classattr]
+    const DEFAULT_TIMEOUT_WITHOUT_LEASE: f64 = dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE.as_secs_f64();
+
+    #[classattr]
     const WAIT_SLICE: f64 = dialect::WAIT_SLICE.as_secs_f64();
 
     #[classattr]
@@ -125,6 +130,21 @@ impl FencedCall {
             _ => return Err(PyValueError::new_err("unknown error")),
         };
         Ok(error.to_string())
+    }
+
+    /// Returns what a lost lease's error says about its fenced transactions.
+    #[staticmethod]
+    fn describe_commits(committed: u64, is_unknown: bool) -> String {
+        let committed = committed.try_into().unwrap_or(u32::MAX);
+        Commits { committed, is_unknown }.to_string()
+    }
+
+    /// Refuses a name or a token that no lock can have.
+    #[staticmethod]
+    fn check_claim(name: &[u8], token: &Bound<'_, PyInt>) -> crate::error::Result<()> {
+        LockName::new(name)?;
+        to_token(token)?;
+        Ok(())
     }
 
     #[new]

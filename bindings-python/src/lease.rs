@@ -90,6 +90,12 @@ impl Lease {
 
 #[pymethods]
 impl Lease {
+    /// Returns the loss of a lease that has reached its `at_most`.
+    #[staticmethod]
+    fn time_limit_loss() -> Loss {
+        describe(tenure::LossReason::TimeLimit.into())
+    }
+
     fn loss(&self) -> Option<Loss> {
         self.watch.check().err().map(describe)
     }

@@ -182,7 +182,7 @@ fn request(locks: impl IntoIterator<Item = (tenure::Lock, Access)>) -> Result<Lo
     Ok(Lock::new(Target::Locks(Request::new(locks)?)))
 }
 
-fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
+pub(crate) fn to_token(number: &Bound<'_, PyInt>) -> Result<Token> {
     number.extract().ok().and_then(Token::new).ok_or_else(|| {
         let text = format!("a token must be from 1 to {}, not {number}", Token::MAX);
         Error::new(ErrorKind::InvalidArgument, text)

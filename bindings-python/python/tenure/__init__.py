@@ -28,6 +28,7 @@ from ._errors import (
     Unsupported,
 )
 from ._fence import Fence
+from ._fenced import fenced
 from ._lease import BaseLease, Leadership, Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock
 from ._native import VERSION
@@ -75,6 +76,7 @@ __all__ = [
     "Unsupported",
     "connect",
     "connect_async",
+    "fenced",
     "init",
     "init_async",
     "schema",

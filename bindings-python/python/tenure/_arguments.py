@@ -37,7 +37,7 @@ class Options(TypedDict, total=False):
 class Settings:
     """`Options` after validation."""
 
-    __slots__ = ("blocking_timeout", "native", "on_lost", "on_stopping", "timeout")
+    __slots__ = ("at_most", "blocking_timeout", "native", "on_lost", "on_stopping", "timeout")
 
     def __init__(self, options: Options) -> None:
         for key in options:
@@ -52,10 +52,11 @@ class Settings:
         self.blocking_timeout = self.timeout if options.get("blocking", True) else None
         self.on_lost = None if on_lost is None else callback("on_lost", on_lost)
         self.on_stopping = None if on_stopping is None else callback("on_stopping", on_stopping)
+        self.at_most = seconds("at_most", options.get("at_most"))
         self.native = _native.Settings(
             seconds("ttl", options.get("ttl")),
             seconds("grace", options.get("grace")),
-            seconds("at_most", options.get("at_most")),
+            self.at_most,
             seconds("attempt_timeout", options.get("attempt_timeout")),
             bool(options.get("identify", label is not None)),
             label,

@@ -1,4 +1,4 @@
-"""Cancels the task of an `async with` block when its lease is lost."""
+"""Cancels the task of an `async with` block when its lease is lost, or at its time limit."""
 
 from __future__ import annotations
 
@@ -59,3 +59,27 @@ class Canceller:
         if self.cancelled and sys.version_info >= (3, 11):
             return task.uncancel() <= self.earlier_requests
         return self.cancelled
+
+
+class TimeLimitCanceller(Canceller):
+    """Cancels a task only when `limit` seconds have passed, which is its lease's `at_most`."""
+
+    def __init__(
+        self, task: asyncio.Task[Any], lease: _native.Lease, generator: Place | None, limit: float
+    ) -> None:
+        self.end = task.get_loop().time() + limit
+        self.timer: asyncio.TimerHandle | None = None
+        super().__init__(task, lease, generator)
+
+    def notice(self) -> None:
+        if self.task is None or (loss := self.lost.result()) is None:
+            return
+        if loss == _native.Lease.time_limit_loss():
+            self.cancel()
+        else:  # A lost lease does not report its limit.
+            self.timer = self.task.get_loop().call_at(self.end, self.cancel)
+
+    def forget(self, task: asyncio.Task[Any]) -> None:
+        super().forget(task)
+        if self.timer is not None:
+            self.timer.cancel()

@@ -115,7 +115,7 @@ class FenceTimeout(TenureError):
 
 
 class CommitUnknown(TenureError):
-    """The connection failed during the commit of `fenced`, which may have taken effect."""
+    """The server or connection failed during the commit of `fenced`, which may have succeeded."""
 
     kind = "commit_unknown"
 
@@ -128,6 +128,12 @@ class LeaseLost(TenureError):
     reason: str = "unknown"
     """`expired`, `gone`, `session_lost`, `session_unknown`, `clock_went_back`, `time_limit`,
     `forked`, `closed` or `released`. It is `unknown` in a copy that was rebuilt from `args`."""
+
+    committed: int = 0
+    """How many fenced transactions of the lease have committed. The loss does not undo them."""
+
+    commit_unknown: bool = False
+    """Whether another one may have committed, or is still open in another thread or task."""
 
 
 class NotHeld(RuntimeError, AttributeError):

@@ -16,7 +16,7 @@ from ._arguments import Callback, Duration, Name, callback, decode, encode, seco
 from ._blocks import Block, BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, lease_lost
-from ._fenced import FencedBlock, Holder, Queues
+from ._fenced import FencedBlock, Holder, LeaseState, Transaction
 from ._frames import Place, current_task, iterated_generator
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
@@ -43,6 +43,9 @@ class BaseLease(BlockManager):
     collection never releases it. It is a context manager for one block, which releases it.
     """
 
+    # It is set by the first call of `fenced`.
+    _fenced: LeaseState | None = None
+
     def __init__(self, native: _native.Lease) -> None:
         self._native = native
         # Why the lease had been lost at the time of its release.
@@ -52,7 +55,6 @@ class BaseLease(BlockManager):
         self._has_block = False
         self._places: list[Place] = []
         self._canceller: Canceller | None = None
-        self._fenced_queues: Queues = {}
 
     @property
     def name(self) -> str:
@@ -118,42 +120,37 @@ class BaseLease(BlockManager):
     ) -> FencedBlock:
         """Return a transaction that commits only if no later holder of the lock has written.
 
-        Use it in `with`, or in `async with` if the client is asynchronous. `database` is
-        `django.db.connection`; a session, session factory, connection or engine of SQLAlchemy; or a
-        connection or pool of psycopg 3. `as` gives the session or connection, and only that is
-        fenced. Read the data again inside the block.
+        This is for several transactions under one lease, which stays held. For a single one, use
+        `Lock.fenced`, which has the same arguments and outcomes.
 
-        isolation_level: such as `"serializable"`. The default is the client's.
-        timeout: how long to wait behind one other transaction. The default is two TTLs.
-        idle_timeout: PostgreSQL ends the session if the transaction sends nothing for this long, so
-            that a paused holder does not block its successor.
-
-        Before the block, it raises `LeaseLost`, `StaleToken` or `FenceTimeout`, and `RuntimeError`
-        if a transaction is already open. The block runs at most once, and the statement ends
-        without an exception only if it has committed. After `CommitUnknown`, or a cancellation
-        during the commit, it may have committed. A later `LeaseLost` undoes nothing.
+        The block around the lease can raise `LeaseLost` after transactions have committed, so read
+        that error's `committed` and `commit_unknown` before you repeat the work.
         """
-        holder = Holder(self._claims(), self._native.ttl, self.check, self._fenced_queues)
-        return FencedBlock(holder, database, isolation_level, timeout, idle_timeout)
+        holder = self._fence_holder()
+        return FencedBlock(holder, Transaction(database, isolation_level, timeout, idle_timeout))
 
     def install_fence(self) -> None:
         """Make this lock's fence in the store reject earlier holders, or raise `StaleToken`.
 
         That protects only data in the lock's own store. For a database, use `fenced`.
         """
-        run(self._native.fence(install=True))
+        with self._explaining_loss():
+            run(self._native.fence(install=True))
 
     async def install_fence_async(self) -> None:
         """Like `install_fence`, for asyncio."""
-        await run_async(self._native.fence(install=True))
+        with self._explaining_loss():
+            await run_async(self._native.fence(install=True))
 
     def check_fence(self) -> None:
         """Raise `StaleToken` if this lock's fence in the store has seen a later holder."""
-        run(self._native.fence(install=False))
+        with self._explaining_loss():
+            run(self._native.fence(install=False))
 
     async def check_fence_async(self) -> None:
         """Like `check_fence`, for asyncio."""
-        await run_async(self._native.fence(install=False))
+        with self._explaining_loss():
+            await run_async(self._native.fence(install=False))
 
     def release(self) -> bool:
         """End the lease, and return whether the store confirmed that.
@@ -205,27 +202,33 @@ class BaseLease(BlockManager):
         """Return the name and the token of each fence for writes, sorted by name."""
         return self._native.tokens
 
-    def _enter(self, block: Block, frame: FrameType | None, *, is_async: bool = False) -> Self:
+    def _fence_holder(self) -> Holder:
+        claims = self._claims()
+        # Unlike an assignment, this is atomic.
+        state: LeaseState = vars(self).setdefault("_fenced", LeaseState())
+        return state.holder(claims, self._native.ttl, self.check)
+
+    def _enter(self, block: Block, frame: FrameType | None, *, cancels: bool = False) -> Self:
         if self._has_block and not self._released:
             raise RuntimeError("the lease already belongs to a block, which will release it")
         try:
             block.slot.fill(self._native)
             self.check()
-            self._open(block, frame, is_async=is_async)
+            self._open(block, frame, cancels=cancels)
         except BaseException:
             self._begin_release()
             raise
         return self
 
     async def _enter_async(self, block: Block, frame: FrameType | None) -> Self:
-        return self._enter(block, frame, is_async=True)
+        return self._enter(block, frame, cancels=True)
 
-    def _open(self, block: Block, frame: FrameType | None, *, is_async: bool) -> None:
+    def _open(self, block: Block, frame: FrameType | None, *, cancels: bool) -> None:
         """Make this the lease of `block`, which `frame` is entering."""
         self._has_block = True
         if block.is_statement and frame is not None:
             self._places = note_block(*self._origin, self._native, frame)
-        if is_async and (task := current_task()):
+        if cancels and (task := current_task()):
             self._canceller = Canceller(task, self._native, iterated_generator(frame))
 
     def _exit(
@@ -266,16 +269,27 @@ class BaseLease(BlockManager):
     def _detaching(self) -> Iterator[Operation[str]]:
         self.check()
         try:
-            yield self._native.detach()
-        except LeaseLost:
-            self.check()  # This error has the reason.
-            raise
+            with self._explaining_loss():
+                yield self._native.detach()
         finally:
             if self._released:
                 self._native.release()  # It sends nothing, and lets go of the connection.
 
+    @contextlib.contextmanager
+    def _explaining_loss(self) -> Iterator[None]:
+        """Replace the native module's `LeaseLost`, which has no reason and no figures."""
+        try:
+            yield
+        except LeaseLost as error:
+            self.check()
+            if self._fenced is not None:
+                self._fenced.tally.annotate(error)
+            raise
+
     def _report_loss(self, error: BaseException | None) -> None:
         """Raise the loss of a released lease, unless that would hide the block's own `error`."""
+        if self._fenced is not None:
+            self._fenced.tally.update(error)
         if self._loss is None:
             return
         loss = self._error(self._loss)
@@ -303,7 +317,10 @@ class BaseLease(BlockManager):
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
         reason, message = loss
-        return lease_lost(reason, f"lock {self.name!r}: {message}")
+        error = lease_lost(reason, f"lock {self.name!r}: {message}")
+        if self._fenced is not None:
+            self._fenced.tally.annotate(error)
+        return error
 
     def __repr__(self) -> str:
         state = "held" if self.held else "ended"

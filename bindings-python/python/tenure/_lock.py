@@ -17,7 +17,9 @@ from ._arguments import Duration, Settings, decode
 from ._blocks import Block, BlockManager
 from ._connection import Connection, Derived
 from ._deferred import deferred_bodies, refuse_unfinished
-from ._errors import Busy, NoFixedName, NotHeld
+from ._errors import Busy, InvalidArgument, NoFixedName, NotHeld
+from ._fenced import Transaction
+from ._fenced_lock import FencedLockBlock
 from ._frames import current_owner, current_task
 from ._holds import Holds
 from ._lease import BaseLease, JobLease, Lease, ReadLease
@@ -38,10 +40,16 @@ class Target(Derived[_native.Lock]):
     """What a lock acquires."""
 
     def __init__(
-        self, connection: Connection, claim: Claim, build: Callable[[_native.Store], _native.Lock]
+        self,
+        connection: Connection,
+        claim: Claim,
+        build: Callable[[_native.Store], _native.Lock],
+        *,
+        has_period: bool = False,
     ) -> None:
         super().__init__(connection, build)
         self.claim = claim
+        self.has_period = has_period
 
     def stored_names(self) -> tuple[bytes, ...]:
         """Return the names that a holder occupies."""
@@ -91,7 +99,7 @@ class Lock(BlockManager, Generic[L]):
 
     @property
     def lease(self) -> L:
-        """The lease that the calling thread or task holds, for use in a decorated function."""
+        """The lease of the calling thread or task, for use in a decorated function or `fenced`."""
         if (lease := self._holds.owned_by(current_owner())) is None:
             raise NotHeld("this thread or task does not hold the lock: pass the lease to it")
         return lease
@@ -154,6 +162,47 @@ class Lock(BlockManager, Generic[L]):
     async def release_async(self) -> bool:
         """Like `release`, for asyncio."""
         return await self.lease.release_async()
+
+    def fenced(
+        self,
+        database: object,
+        *,
+        isolation_level: Optional[str] = None,
+        timeout: Optional[Duration] = None,
+        idle_timeout: Optional[Duration] = None,
+    ) -> FencedLockBlock:
+        """Return a block that holds the lock around one transaction, which its token fences.
+
+        Use it in `with`, or in `async with` if the client is asynchronous. `database` is
+        `django.db.connection`; a session, session factory, connection or engine of SQLAlchemy; or a
+        connection or pool of psycopg 3. `as` gives the session or connection, and only that is
+        fenced. Read the data again inside the block, where `lease` is the lease.
+
+        isolation_level: such as `"serializable"`. The default is the client's.
+        timeout: how long to wait behind one other transaction. The default is two TTLs. The wait
+            for the lock has the lock's own `timeout`.
+        idle_timeout: PostgreSQL ends the session if the transaction sends nothing for this long, so
+            that a paused holder does not block its successor.
+
+        Before the block, it raises `Busy`, `LeaseLost`, `StaleToken` or `FenceTimeout`, and
+        `RuntimeError` if a transaction is already open. Readers and periods are refused.
+
+        The block runs at most once, and the statement ends normally only if it has committed. A
+        later loss or a failed release is only logged. So an exception means "not committed", except
+        for `CommitUnknown`, an error of your own after-commit hook, and your own cancellation once
+        the commit was sent.
+
+        A loss during the block neither cancels it nor rolls it back, because its transaction keeps
+        the successor out. `at_most` cancels an asynchronous block, but never its commit.
+        """
+        if self._target.has_period:
+            raise InvalidArgument(
+                f"lock {self.name!r}: a period's record could fail after the commit, so its lock "
+                "has no `fenced`: use `with lock as lease, lease.fenced(...)`"
+            )
+        if issubclass(self._kind, ReadLease):
+            raise TypeError(f"lock {self.name!r}: {_native.FencedCall.READER}")
+        return FencedLockBlock(self, Transaction(database, isolation_level, timeout, idle_timeout))
 
     if TYPE_CHECKING:
 
@@ -218,13 +267,15 @@ class Lock(BlockManager, Generic[L]):
         finally:
             acquire.cancel()  # A signal handler can raise before `run` has begun.
 
-    async def _enter_async(self, block: Block, frame: FrameType | None) -> L:
+    async def _enter_async(
+        self, block: Block, frame: FrameType | None, *, cancels: bool = True
+    ) -> L:
         acquire = self._begin_block(await self._target.get_async(), frame, current_task())
         try:
             native = block.slot.fill(await run_async(acquire))
         finally:
             acquire.cancel()
-        return self._hold(native, block, frame, is_async=True)
+        return self._hold(native, block, frame, cancels=cancels)
 
     def _exit(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
@@ -251,9 +302,9 @@ class Lock(BlockManager, Generic[L]):
         block: Block | None = None,
         frame: FrameType | None = None,
         *,
-        is_async: bool = False,
+        cancels: bool = False,
     ) -> L:
-        """Record a grant, and enter `block` with it if there is one."""
+        """Record a grant, and enter `block` with it if there is one. A loss `cancels` its task."""
         try:
             lease, settings, target = self._kind(native), self._settings, self._target
             lease._origin = target.connection.identity, target.claim
@@ -264,7 +315,7 @@ class Lock(BlockManager, Generic[L]):
             if settings.on_stopping is not None:
                 lease.on_stopping(settings.on_stopping)
             if block is not None:
-                lease._open(block, frame, is_async=is_async)
+                lease._open(block, frame, cancels=cancels)
             self._holds.add(lease, block)
             native.keep()
         except BaseException:

@@ -145,7 +145,10 @@ class Store:
             key = encode("name", name)
             claim = Claim((key,))
             return Target(
-                self._connection, claim, lambda it: it.lock(key, settings.native, schedule)
+                self._connection,
+                claim,
+                lambda it: it.lock(key, settings.native, schedule),
+                has_period=schedule is not None,
             )
 
         return Lock(_per_call(target, name), settings, Lease)
@@ -217,7 +220,10 @@ class Store:
             keys = [encode("name", name) for name in names]
             claim = Claim(tuple(keys))
             return Target(
-                self._connection, claim, lambda it: it.multi_lock(keys, settings.native, schedule)
+                self._connection,
+                claim,
+                lambda it: it.multi_lock(keys, settings.native, schedule),
+                has_period=schedule is not None,
             )
 
         return Lock(_per_call(target, names), settings, MultiLease)

@@ -1,6 +1,18 @@
 """Fenced transactions on the application's own database client."""
 
 from .block import FencedBlock
-from .call import Holder, Queues
+from .commit import warn_after_commit
+from .database import complete
+from .holder import Holder, LeaseState
+from .received import fenced
+from .transaction import Transaction
 
-__all__ = ["FencedBlock", "Holder", "Queues"]
+__all__ = [
+    "FencedBlock",
+    "Holder",
+    "LeaseState",
+    "Transaction",
+    "complete",
+    "fenced",
+    "warn_after_commit",
+]

@@ -5,16 +5,18 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextvars import ContextVar
-from enum import Enum, auto
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AsyncExitStack
 from typing import NamedTuple, Optional
 
 from .. import _native
 from .._arguments import decode
-from .._errors import CommitUnknown, FenceTimeout, NotInitialised, StaleToken
+from .._errors import FenceTimeout, NotInitialised, StaleToken
 from .._waiting import wait, wait_async
-from .database import Address, Database, is_autocommit
+from .commit import Commit
+from .database import Database, is_autocommit
+from .holder import Holder
+from .nesting import Fences, is_nested, note_turn
 from .observer import observing
 
 _FAILURES: dict[str, type[Exception]] = {
@@ -25,24 +27,6 @@ _FAILURES: dict[str, type[Exception]] = {
 
 # SQLite's `BEGIN IMMEDIATE` waits by the application's timeout, which may be 0.
 _PAUSE_AFTER_FAILED_BEGIN = 0.01
-
-# The turns that this thread or task has taken, or inherited from the block that started it.
-_turns: ContextVar[tuple[tuple[_native.FencedQueue, _native.FencedTurn], ...]] = ContextVar(
-    "tenure_fenced_turns", default=()
-)
-
-
-Queues = dict[Address, _native.FencedQueue]
-
-
-class Holder(NamedTuple):
-    """What a call needs from its lease."""
-
-    # The name and the token of each fence, sorted by name.
-    claims: list[tuple[bytes, int]]
-    ttl: float
-    check: Callable[[], None]
-    queues: Queues
 
 
 class Options(NamedTuple):
@@ -59,13 +43,6 @@ class _Step(NamedTuple):
     values: list[str]
 
 
-class _Phase(Enum):
-    CHECKING = auto()
-    IN_BLOCK = auto()
-    COMMITTING = auto()
-    COMMITTED = auto()
-
-
 class _RollBack(Exception):
     """Ends a transaction that the dialect repeats."""
 
@@ -75,40 +52,41 @@ class Call:
         self._holder = holder
         self._database = database
         self._options = options
-        self._phase = _Phase.CHECKING
+        self._has_run_block = False
         self._observer = observing.get()(holder.claims)
 
     @contextlib.asynccontextmanager
     async def run(self) -> AsyncIterator[object]:
         self._holder.check()
-        queue = self._holder.queues.setdefault(self._database.address, _native.FencedQueue())
-        enclosing = [(its_queue, turn) for its_queue, turn in _turns.get() if not turn.has_ended]
-        if any(its_queue is queue for its_queue, _ in enclosing):
+        names = frozenset(name for name, _ in self._holder.claims)
+        fences = Fences(self._database.address, names, self._holder.tally)
+        if is_nested(fences):
             raise RuntimeError(self._about(_native.FencedCall.message("nested")))
 
+        queue = self._holder.queue_for(self._database.address)
         await self._observer.starting(queue, self._database.is_async)
         place = queue.join(self._options.timeout)
         turn = await self._wait_for_turn(place)
         try:
             self._observer.got_turn(turn)
-            _turns.set((*enclosing, (queue, turn)))
-            steps = self._steps(queue.has_installed)
+            note_turn(fences, turn)
+            # The earlier calls in the queue of received tokens may have had other tokens.
+            steps = self._steps(queue.has_installed and self._holder.tally is not None)
+            commit = self._commit(steps)
 
-            while self._phase is _Phase.CHECKING:
+            while not self._has_run_block:
                 self._holder.check()
-                with contextlib.suppress(_RollBack), self._explaining_commit(steps):
-                    async with contextlib.AsyncExitStack() as transaction:
-                        is_admitted, handle = await self._check(steps, place, transaction)
+                with contextlib.suppress(_RollBack), self._reporting(commit):
+                    async with AsyncExitStack() as connection, AsyncExitStack() as transaction:
+                        is_admitted, handle = await self._check(
+                            steps, place, connection, transaction
+                        )
                         if is_admitted:
-                            self._begin_block(turn)
+                            await self._begin_block(turn, commit)
                             yield handle
-                            await self._end_block(steps)
-                    self._observer.committed()
+                            await self._end_block(steps, transaction, commit)
         finally:
             turn.end()
-
-        if self._phase is _Phase.IN_BLOCK:  # psycopg suppresses its own `Rollback`.
-            raise RuntimeError(self._about("the block rolled the fenced transaction back"))
 
     async def _wait_for_turn(self, place: _native.FencedPlace) -> _native.FencedTurn:
         waiting = place.wait()
@@ -139,11 +117,42 @@ class Call:
             has_installed,
         )
 
+    def _commit(self, steps: _native.FencedCall) -> Commit:
+        def is_refusal(error: Exception) -> bool:
+            code = self._database.error_code(error)
+            return code is not None and not steps.leaves_commit_unknown(code)
+
+        name, _ = self._holder.claims[0]
+        return Commit(decode(name), is_refusal, self._count)
+
+    def _count(self, commit: Commit) -> None:
+        if self._holder.tally is not None:
+            self._holder.tally.close(commit)
+
+    @contextlib.contextmanager
+    def _reporting(self, commit: Commit) -> Iterator[None]:
+        """Tell the caller and the lease what has become of a transaction."""
+        try:
+            with commit.explaining():
+                yield
+        except BaseException as error:
+            self._count(commit)
+            if self._holder.tally is not None:
+                self._holder.tally.update(error)
+            raise
+        self._count(commit)
+
+        if self._has_run_block and not commit.has_succeeded:
+            # psycopg suppresses its own `Rollback`.
+            raise RuntimeError(self._about("the block rolled the fenced transaction back"))
+        self._observer.committed()
+
     async def _check(
         self,
         steps: _native.FencedCall,
         place: _native.FencedPlace,
-        transaction: contextlib.AsyncExitStack,
+        connection: AsyncExitStack,
+        transaction: AsyncExitStack,
     ) -> tuple[bool, object]:
         """Begin a transaction, and return whether it is the block's, and what the block gets."""
         step = _Step(*steps.start(place.remaining()))
@@ -151,6 +160,7 @@ class Call:
             raise self._failure(step, None)
 
         try:
+            await self._database.connect(connection)
             handle = await self._database.begin(transaction, step.text)
         except Exception as error:
             code = self._database.error_code(error)
@@ -164,23 +174,29 @@ class Call:
             raise _RollBack
         return action == "run_block", handle
 
-    def _begin_block(self, turn: _native.FencedTurn) -> None:
-        def on_commit() -> None:
-            self._phase = _Phase.COMMITTED
+    async def _begin_block(self, turn: _native.FencedTurn, commit: Commit) -> None:
+        def before_hooks() -> None:
             self._observer.committed()
             turn.end()
 
         self._holder.check()
-        self._database.before_block(on_commit)
-        turn.begin_block()
-        self._phase = _Phase.IN_BLOCK
+        await self._database.before_block(before_hooks)
 
-    async def _end_block(self, steps: _native.FencedCall) -> None:
+        # In this order, a loss either prevents the block, or is reported with the block as open.
+        if self._holder.tally is not None:
+            self._holder.tally.open(commit)
+        self._holder.check()
+
+        turn.begin_block()
+        self._has_run_block = True
+
+    async def _end_block(
+        self, steps: _native.FencedCall, transaction: AsyncExitStack, commit: Commit
+    ) -> None:
         async def verify() -> None:
             await self._exchange(steps, _Step(*steps.after_block()))
-            self._phase = _Phase.COMMITTING
 
-        await self._database.after_block(verify)
+        await self._database.commit(transaction, verify, commit)
 
     async def _exchange(self, steps: _native.FencedCall, step: _Step) -> str:
         """Send statements, from `step` on, and return the first action that is something else."""
@@ -203,18 +219,6 @@ class Call:
         if step.action == "fail":
             raise self._failure(step, first_error)
         return step.action
-
-    @contextlib.contextmanager
-    def _explaining_commit(self, steps: _native.FencedCall) -> Iterator[None]:
-        try:
-            yield
-        except Exception as error:
-            if self._phase is not _Phase.COMMITTING or self._database.has_committed:
-                raise
-            code = "" if isinstance(error, OSError) else self._database.error_code(error)
-            if code is None or not steps.leaves_commit_unknown(code):
-                raise
-            raise CommitUnknown(self._about(_native.FencedCall.COMMIT_UNKNOWN)) from error
 
     async def _pause(self) -> None:
         if self._database.is_async:

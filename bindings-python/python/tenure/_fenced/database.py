@@ -10,8 +10,12 @@ from contextlib import AsyncExitStack
 from typing import Any, NamedTuple, TypeVar
 
 from .._errors import Unsupported
+from .commit import Commit
 
 T = TypeVar("T")
+
+# Ends each message about an open transaction, which may be that of another lease.
+MULTI_LOCK_ADVICE = "; for two locks in one transaction, use a multi-lock"
 
 # Makes sure that the open transaction is still the checked one, or raises an exception.
 Verify = Callable[[], Coroutine[Any, Any, None]]
@@ -51,8 +55,9 @@ class Database(ABC):
     is_async = False
     # Whether a test framework turns each transaction into a savepoint of its own.
     is_in_test_transaction = False
-    # Whether the commit is known to have succeeded, although a hook has failed after it.
-    has_committed = False
+
+    async def connect(self, stack: AsyncExitStack) -> None:  # noqa: B027
+        """Take a connection or session from a pool or factory. `stack` gives it back."""
 
     @abstractmethod
     async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
@@ -73,15 +78,20 @@ class Database(ABC):
     def driver_error(self, error: Exception) -> BaseException | None:
         """Return the driver's exception that `error` is or wraps, if any."""
 
-    def before_block(self, on_commit: Callable[[], None]) -> None:  # noqa: B027
-        """Prepare the client for the block. Call `on_commit` before any hook that follows it."""
+    async def before_block(self, before_hooks: Callable[[], None]) -> None:  # noqa: B027
+        """Prepare the client for the block.
 
-    async def after_block(self, verify: Verify) -> None:
-        """Make `verify` the last statement before the commit.
-
-        Raises `RuntimeError` if the client is going to roll back.
+        If the application's hooks can begin another transaction after the commit, call
+        `before_hooks` first.
         """
-        await verify()
+
+    @abstractmethod
+    async def commit(self, transaction: AsyncExitStack, verify: Verify, commit: Commit) -> None:
+        """Commit with `verify` as the last statement, and record the outcome in `commit`.
+
+        `transaction` is the stack that `begin` got. Raises `RuntimeError` if the client is going to
+        roll back.
+        """
 
     def error_code(self, error: Exception) -> str | None:
         """Return the code of `error` for the dialect, or `None` if it is not the database's."""
@@ -89,11 +99,23 @@ class Database(ABC):
         if cause is None:
             return None
         if self.server == "postgresql":
-            return getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None) or ""
+            return _sqlstate(cause)
         if self.server == "mysql":
-            number = cause.args[0] if cause.args else None
-            return str(number) if isinstance(number, int) else ""
+            return _mysql_number(cause)
         return str(cause)
+
+
+def _sqlstate(error: BaseException) -> str:
+    fields = error.args[0] if error.args else None
+    if isinstance(fields, dict):  # pg8000
+        return str(fields.get("C", ""))
+    return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None) or ""
+
+
+def _mysql_number(error: BaseException) -> str:
+    # mysql-connector has `errno`, which is -1 for an error without a number.
+    number = getattr(error, "errno", None) or (error.args[0] if error.args else None)
+    return str(number) if isinstance(number, int) and number > 0 else ""
 
 
 def server_of(vendor: str) -> str:
@@ -110,8 +132,10 @@ def is_in_transaction(driver: Any) -> bool | None:  # noqa: ANN401 - any driver'
         return driver.info.transaction_status in (active, in_transaction, in_error)
     if hasattr(driver, "is_in_transaction"):  # asyncpg
         return bool(driver.is_in_transaction())
-    if hasattr(driver, "in_transaction"):  # sqlite3 and aiosqlite
+    if hasattr(driver, "in_transaction"):  # sqlite3, aiosqlite and mysql-connector
         return bool(driver.in_transaction)
+    if hasattr(driver, "_in_transaction"):  # pg8000 has no public form.
+        return bool(driver._in_transaction)
     if hasattr(driver, "server_status"):  # PyMySQL and aiomysql
         return bool(driver.server_status & _SERVER_STATUS_IN_TRANS)
     return None

@@ -10,10 +10,13 @@ import psycopg
 from psycopg.conninfo import conninfo_to_dict
 from psycopg.rows import tuple_row
 
+from .commit import Commit
 from .database import (
+    MULTI_LOCK_ADVICE,
     PLACEHOLDER,
     Address,
     Database,
+    Verify,
     class_names,
     enter,
     is_in_transaction,
@@ -23,6 +26,7 @@ from .database import (
 _ALREADY_OPEN = (
     "a transaction is already open on this connection, so the fenced one would be only a "
     "savepoint: commit or roll back first; without autocommit=True, any statement begins one"
+    + MULTI_LOCK_ADVICE
 )
 _IN_PIPELINE = "the fence cannot be checked in pipeline mode: begin the pipeline inside the block"
 
@@ -39,9 +43,11 @@ class Psycopg(Database):
         )
         self.address = _address_of_pool(client) if pool_classes else _address_of(client)
 
-    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
+    async def connect(self, stack: AsyncExitStack) -> None:
         if self._pool is not None:
             self._connection = await enter(stack, self._pool.connection())
+
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         if is_in_transaction(self._connection):
             raise RuntimeError(_ALREADY_OPEN)
         if self._connection.pgconn.pipeline_status:
@@ -64,6 +70,14 @@ class Psycopg(Database):
 
     def driver_error(self, error: Exception) -> BaseException | None:
         return error if isinstance(error, psycopg.Error) else None
+
+    async def commit(self, transaction: AsyncExitStack, verify: Verify, commit: Commit) -> None:
+        await verify()
+        # On a closed connection, psycopg leaves a transaction without a commit or an error.
+        if self._connection.closed:
+            raise psycopg.OperationalError("the connection is closed")
+        with commit.sending():
+            await transaction.aclose()
 
 
 def _address_of(connection: psycopg.BaseConnection[Any]) -> Address:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
+import traceback
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, ExitStack
 from typing import Any
@@ -14,7 +16,9 @@ from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session
 
 from .. import _native
+from .commit import Commit
 from .database import (
+    MULTI_LOCK_ADVICE,
     PLACEHOLDER,
     Address,
     Database,
@@ -26,6 +30,7 @@ from .database import (
     result_of,
     server_of,
 )
+from .reload import LoadedObjects
 
 # Classes are recognised by name, because importing the asynchronous ones requires greenlet.
 _REGISTRIES = {"scoped_session", "async_scoped_session"}
@@ -36,10 +41,11 @@ _CLIENTS = {"Session", "AsyncSession", "Connection", "AsyncConnection"}
 _ALREADY_OPEN = (
     "a transaction is already open, so the fenced one could not commit by itself: commit or roll "
     "back first; by SQLAlchemy's autobegin, any query opens one, even reading an expired attribute"
+    + MULTI_LOCK_ADVICE
 )
 _PENDING_CHANGES = (
     "the session has pending changes, which were decided on without the fence: make them inside "
-    "the block, or commit or roll back first"
+    "the block, or commit or roll back first" + MULTI_LOCK_ADVICE
 )
 _COMMIT_IN_BLOCK = (
     "a fenced transaction commits at the end of its block, and nothing after an earlier commit "
@@ -75,19 +81,26 @@ class SqlAlchemy(Database):
         self._client = client
         self._connection: Any = None
         self._transaction: Any = None
-        # Removes the session's listeners once the transaction has ended.
+        # Removes the listeners once the transaction has ended.
         self._listeners = ExitStack()
         self._is_in_block = False
+        self._has_run_hooks = False
+        self._loaded: LoadedObjects | None = None
 
         url = self._bind.engine.url
         self.is_async = _blocking(client) is not client
         self.server = server_of(self._bind.dialect.name)
         self.address = Address.of(url.host, url.port, url.database)
 
-    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
+    async def connect(self, stack: AsyncExitStack) -> None:
         if self._open is not None:
             self._client = await enter(stack, self._open())
+            self._loaded = None
+
+    async def begin(self, stack: AsyncExitStack, first_statement: str) -> object:
         self._refuse_earlier_work()
+        if self.is_async and self._session is not None and self._loaded is None:
+            self._loaded = LoadedObjects(self._session)
 
         stack.enter_context(self._listeners)
         self._transaction = await enter(stack, self._client.begin())
@@ -113,9 +126,13 @@ class SqlAlchemy(Database):
         return _blocking(self._connection).connection.driver_connection
 
     def driver_error(self, error: Exception) -> BaseException | None:
-        return error.orig if isinstance(error, DBAPIError) else None
+        if isinstance(error, DBAPIError):
+            return error.orig
+        # A `handle_error` hook may have replaced it.
+        cause = error.__cause__
+        return cause if isinstance(cause, self._bind.dialect.loaded_dbapi.Error) else None
 
-    def before_block(self, on_commit: Callable[[], None]) -> None:
+    async def before_block(self, before_hooks: Callable[[], None]) -> None:
         session = self._session
         if session is None:
             return
@@ -128,32 +145,37 @@ class SqlAlchemy(Database):
             if connection is not _blocking(self._connection):
                 raise RuntimeError(_SECOND_CONNECTION)
 
-        # Another holder may have changed them, and `get` would not ask the database.
-        session.expire_all()
-
         self._is_in_block = True
-        self._listen("before_commit", refuse_commit)
-        self._listen("after_begin", refuse_second_connection)
+        self._listen(session, "before_commit", refuse_commit)
+        self._listen(session, "after_begin", refuse_second_connection)
 
-    async def after_block(self, verify: Verify) -> None:
+        # Another holder may have changed the objects, and `get` would not ask the database.
+        loaded, self._loaded = self._loaded, None
+        if loaded is None:
+            session.expire_all()
+        else:
+            await self._client.run_sync(loaded.reload)
+
+    async def commit(self, transaction: AsyncExitStack, verify: Verify, commit: Commit) -> None:
         self._is_in_block = False
         if not self._transaction.is_active:
             has_failed = self._client.in_transaction()
             raise RuntimeError(_native.FencedCall.message("aborted" if has_failed else "ended"))
 
+        for name in "commit", "commit_twophase":
+            self._listen(_blocking(self._connection), name, lambda *_: commit.begin())
         if self._session is None:
             await verify()
-            return
+        else:
+            self._verify_after_hooks(verify)
+            self._follow_hooks_after(commit)
 
-        self._verify_after_hooks(verify)
         try:
             await result_of(self._transaction.commit())
-        except Exception:
-            # No public event precedes the application's `after_commit` hooks.
-            transaction = getattr(self._transaction, "sync_transaction", self._transaction)
-            state = getattr(transaction, "_state", None)
-            self.has_committed = getattr(state, "name", None) == "COMMITTED"
+        except BaseException as error:
+            await self._record_failure(commit, error)
             raise
+        commit.succeed()
 
     def _verify_after_hooks(self, verify: Verify) -> None:
         """The application's `before_commit` hooks may write, and may catch their errors."""
@@ -169,11 +191,56 @@ class SqlAlchemy(Database):
             self._connection = _blocking(self._connection)
             complete(verify())
 
-        self._listen("before_commit", flush_and_verify)
+        self._listen(self._session, "before_commit", flush_and_verify)
 
-    def _listen(self, name: str, listener: Callable[..., None]) -> None:
-        event.listen(self._session, name, listener)
-        self._listeners.callback(event.remove, self._session, name, listener)
+    def _follow_hooks_after(self, commit: Commit) -> None:
+        """Surround the session's `after_commit` hooks, which also run for a savepoint."""
+
+        def first(_: Session) -> None:
+            if commit.is_unknown:
+                commit.succeed()
+
+        def last(_: Session) -> None:
+            self._has_run_hooks = commit.has_succeeded
+
+        self._listen(self._session, "after_commit", first, insert=True)
+        self._listen(self._session, "after_commit", last)
+
+    async def _record_failure(self, commit: Commit, error: BaseException) -> None:
+        # No public event precedes the `after_commit` hooks of the session's class.
+        transaction = getattr(self._transaction, "sync_transaction", self._transaction)
+        if getattr(getattr(transaction, "_state", None), "name", None) == "COMMITTED":
+            commit.succeed()
+        if self._has_run_hooks and isinstance(error, Exception):
+            return  # Only the session's cleanup has failed.
+
+        has_begun = commit.is_unknown
+        if has_begun and _is_from_commit_hook(error):
+            commit.withdraw()
+        commit.fail(error)
+
+        if has_begun and self.is_async and isinstance(error, Exception):
+            await self._client.run_sync(lambda _: self._abandon(commit))
+        elif has_begun and not self.is_async:
+            self._abandon(commit)
+
+    def _abandon(self, commit: Commit) -> None:
+        """End the transaction of a failed commit, which SQLAlchemy would leave open."""
+        connection = _blocking(self._connection)
+        if connection.closed or connection.invalidated:
+            return
+
+        if not commit.is_unknown:
+            with contextlib.suppress(Exception):
+                connection.connection.rollback()
+                return
+        connection.invalidate()
+
+    def _listen(
+        self, target: object, name: str, listener: Callable[..., None], *, insert: bool = False
+    ) -> None:
+        event.listen(target, name, listener, insert=insert)
+        self._listeners.callback(event.remove, target, name, listener)
 
     def _isolation_options(self, first_statement: str) -> dict[str, str]:
         """An `after_begin` hook may send a query, after which the level cannot be changed."""
@@ -210,6 +277,16 @@ class SqlAlchemy(Database):
         bind = self._bind
         if self._client.in_transaction() or (isinstance(bind, Connection) and _is_open(bind)):
             raise RuntimeError(_ALREADY_OPEN)
+
+
+def _is_from_commit_hook(error: BaseException) -> bool:
+    """An engine's `commit` hooks run after those of its connection, and before the commit."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return any(
+        caller.f_code.co_name == "_commit_impl"
+        and callee.f_globals.get("__name__") == "sqlalchemy.event.attr"
+        for caller, callee in zip(frames, frames[1:])
+    )
 
 
 def _is_open(connection: Connection) -> bool:
