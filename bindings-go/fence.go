@@ -42,6 +42,9 @@ func (l *Lease) request(ctx context.Context, f cFunc) error {
 
 // FenceAdmit is for a service that receives tokens. It checks a writer's token at the fence resource,
 // and raises the fence to it. It returns [ErrStaleToken] if the fence has seen a later reader or writer.
+//
+// A check and a later write are not atomic: a later holder can still get in between them. Only a check
+// in the write's own transaction prevents that.
 func (s *Store) FenceAdmit(ctx context.Context, resource string, token uint64) error {
 	return s.request(ctx, func(memory *arena) status {
 		return C.tenure_client_fence_admit(s.handle, memory.text(resource), size(resource), C.uint64_t(token))

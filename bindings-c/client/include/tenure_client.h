@@ -578,6 +578,9 @@ tenure_client_status tenure_client_check_fence(tenure_client_lease lease);
 // For a service that receives tokens: checks a writer's `token` at the fence `resource` in `store`,
 // and raises the fence to it. This also installs a new holder's token. Returns
 // TENURE_CLIENT_STALE_TOKEN if the fence has seen a later reader or writer.
+//
+// A check and a later write are not atomic: a later holder can still get in between them. Only a
+// check in the write's own transaction prevents that.
 tenure_client_status tenure_client_fence_admit(tenure_client_store store,
                                                const char *resource,
                                                size_t resource_length,

@@ -43,6 +43,9 @@ pub extern "C" fn tenure_client_check_fence(lease: tenure_client_lease) -> tenur
 /// For a service that receives tokens: checks a writer's `token` at the fence `resource` in `store`,
 /// and raises the fence to it. This also installs a new holder's token. Returns
 /// TENURE_CLIENT_STALE_TOKEN if the fence has seen a later reader or writer.
+///
+/// A check and a later write are not atomic: a later holder can still get in between them. Only a
+/// check in the write's own transaction prevents that.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_fence_admit(
     store: tenure_client_store,

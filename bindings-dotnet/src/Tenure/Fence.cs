@@ -3,6 +3,10 @@ using Tenure.Interop;
 namespace Tenure;
 
 /// <summary>A fence in a store, for a service that receives tokens in its requests.</summary>
+/// <remarks>
+/// A check and a later write are not atomic: a later holder can still get in between them. Only a check in the
+/// write's own transaction prevents that.
+/// </remarks>
 public sealed class Fence
 {
     private readonly LockStore store;

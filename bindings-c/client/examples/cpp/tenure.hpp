@@ -168,6 +168,7 @@ public:
     void release(const std::string &ticket) const { require(tenure_client_release_ticket(handle_, ticket.c_str())); }
 
     // For a service that receives tokens. These three throw TENURE_CLIENT_STALE_TOKEN for an old one.
+    // A check and a later write are not atomic: a later holder can still get in between them.
     void fence_admit(std::string_view resource, uint64_t token) const
     {
         require(tenure_client_fence_admit(handle_, resource.data(), resource.size(), token));
