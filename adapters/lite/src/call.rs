@@ -80,6 +80,9 @@ pub(crate) struct Call<'a, H: Host, S: Machine, O> {
     cause: Option<String>,
     /// The denial or the loss.
     error: Option<Error>,
+    /// This call's grant, which the driver forgets when the lease ends.
+    #[cfg(feature = "sqlx")]
+    grant: Option<Arc<Grant>>,
 }
 
 impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
@@ -89,7 +92,17 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         observer: O,
     ) -> Self {
         let late_polls = LatePolls::new(config.attempt_timeout());
-        Self { driver, config, observer, alarm: Alarm::new(), late_polls, cause: None, error: None }
+        Self {
+            driver,
+            config,
+            observer,
+            alarm: Alarm::new(),
+            late_polls,
+            cause: None,
+            error: None,
+            #[cfg(feature = "sqlx")]
+            grant: None,
+        }
     }
 
     /// Acquires the lock, runs `work` and releases the lock. After a denial, it waits at most
@@ -117,13 +130,17 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         // A loss is returned at once, so that the caller can stop what the work has started.
         self.close(limit, |call| matches!(call.error, Some(Error::Lost { .. }))).await;
 
-        match self.error.take() {
-            Some(error) => Err(error),
-            None if self.driver.store.found_gone() => {
-                Err(Error::Lost { reason: LossReason::Gone, cause: None })
-            }
-            None => result,
+        let error = match self.error.take() {
+            Some(error) => error,
+            None if self.driver.store.found_gone() => Error::lost(LossReason::Gone, None),
+            None => return result,
+        };
+
+        #[cfg(feature = "sqlx")]
+        if let Some(grant) = &self.grant {
+            return Err(error.with_commits(grant.fenced_queue().commits().count()));
         }
+        Err(error)
     }
 
     /// Releases a lease that the previous call has left in the store, because that call was
@@ -259,7 +276,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
                 Step::Event(Event::Lost { reason }) => {
                     self.driver.stop_guards();
                     let cause = self.late_polls.cause(self.cause.as_deref());
-                    self.error = Some(Error::Lost { reason, cause });
+                    self.error = Some(Error::lost(reason, cause));
                     break;
                 }
                 Step::Event(event) => self.handle(event),
@@ -289,6 +306,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
                 let grant = Grant::new(&self.driver.name, self.config, token, proof);
                 self.driver.grant = Some(Arc::new(grant));
                 self.cause = None;
+                #[cfg(feature = "sqlx")]
+                self.grant.clone_from(&self.driver.grant);
             }
             Event::Recovered { .. } => self.cause = None,
             Event::Denied { reason: DenyReason::Busy } => self.error = Some(Error::Busy),

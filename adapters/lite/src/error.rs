@@ -2,6 +2,10 @@ use alloc::string::{String, ToString as _};
 use core::{error, fmt};
 
 use tenure_core::{DenyReason, Failure, LossReason};
+#[cfg(feature = "sqlx")]
+use tenure_dialects::fenced::Commits;
+#[cfg(feature = "sqlx")]
+use tenure_support::fenced_commits::CommitCount;
 
 /// Why a call did not return its work's value. Only with [`Lost`](Self::Lost) may the work have
 /// run.
@@ -26,6 +30,13 @@ pub enum Error {
         reason: LossReason,
         /// A late poll of the call, the last failure of a request, or both.
         cause: Option<String>,
+        /// How many of the lease's fenced transactions had committed. They stay committed.
+        committed: u32,
+        /// Whether another one may have committed, or was still open in another task.
+        commit_unknown: bool,
+        /// Whether the guard's `fenced` was called at all.
+        #[doc(hidden)]
+        has_fenced: bool,
     },
     /// The name, the address, the configuration or the host's entropy is invalid.
     Invalid(String),
@@ -34,6 +45,21 @@ pub enum Error {
 impl Error {
     pub(crate) fn invalid(why: impl fmt::Display) -> Self {
         Self::Invalid(why.to_string())
+    }
+
+    pub(crate) const fn lost(reason: LossReason, cause: Option<String>) -> Self {
+        Self::Lost { reason, cause, committed: 0, commit_unknown: false, has_fenced: false }
+    }
+
+    /// Adds what the lease's fenced transactions have committed to the error of a loss.
+    #[cfg(feature = "sqlx")]
+    pub(crate) fn with_commits(mut self, count: CommitCount) -> Self {
+        if let Self::Lost { committed, commit_unknown, has_fenced, .. } = &mut self {
+            *committed = count.committed;
+            *commit_unknown = count.is_unknown;
+            *has_fenced = count.has_calls;
+        }
+        self
     }
 }
 
@@ -56,7 +82,7 @@ impl fmt::Display for Error {
                 };
                 ("the lock was not acquired", why, cause)
             }
-            Self::Lost { reason, cause } => {
+            Self::Lost { reason, cause, .. } => {
                 let why = match reason {
                     LossReason::Gone => "the store does not have it",
                     LossReason::ClockWentBack => "the clock went backwards",
@@ -69,6 +95,11 @@ impl fmt::Display for Error {
         write!(f, "{what}, because {why}")?;
         if let Some(cause) = cause {
             write!(f, ": {cause}")?;
+        }
+
+        #[cfg(feature = "sqlx")]
+        if let Self::Lost { committed, commit_unknown, has_fenced: true, .. } = *self {
+            write!(f, "; {}", Commits { committed, is_unknown: commit_unknown })?;
         }
         Ok(())
     }

@@ -49,7 +49,7 @@ pub use self::js::{Fetch, Js, endpoint};
 #[cfg(feature = "redis-rs")]
 pub use self::redis_rs::{RedisRs, redis_rs, redis_rs_pool};
 #[cfg(feature = "sqlx")]
-pub use self::sqlx::{FencedError, Sqlx, sqlx};
+pub use self::sqlx::{FencedError, Sqlx, fenced, sqlx};
 #[cfg(feature = "tokio")]
 pub use self::tokio::{Tcp, Tokio, redis};
 #[cfg(feature = "tokio-io")]

@@ -30,7 +30,7 @@ mod transaction;
 pub use advisory::PostgresAdvisoryStore;
 #[doc(hidden)]
 pub use fenced::FencedLease;
-pub use fenced::{Fenced, FencedError};
+pub use fenced::{Fenced, FencedError, build_fenced, fenced};
 pub use init::{init, schema};
 pub use lease::PostgresStore;
 /// The client library, whose types appear in this crate's API.

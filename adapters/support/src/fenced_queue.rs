@@ -1,4 +1,5 @@
-//! Makes the fenced transactions of one lease run one at a time, in FIFO order.
+//! Makes the fenced transactions of one lease run one at a time, in FIFO order. So do those that
+//! have received a token for one name.
 //!
 //! Each of them locks the fence's row. If they waited for that in the database, they would fill the
 //! application's pool, which the lease's renewals may need too.
@@ -7,8 +8,9 @@
 //! runs in the transaction once the fence has admitted the token.
 
 use std::{
+    collections::BTreeMap,
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -16,7 +18,10 @@ use std::{
 
 use tokio::{sync::OwnedMutexGuard, time::Instant};
 
-use crate::mutex::locked;
+use crate::{fenced_commits::CommitCounter, mutex::locked};
+
+/// The queues of the names that have a call with a received token.
+static NAMED: Mutex<BTreeMap<Box<[u8]>, Weak<Shared>>> = Mutex::new(BTreeMap::new());
 
 /// The fenced transactions of one lease. It has no timer, so it works without a runtime.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +32,21 @@ struct Shared {
     turn: Arc<tokio::sync::Mutex<()>>,
     activity: Mutex<Activity>,
     has_installed: AtomicBool,
+    commits: CommitCounter,
+    /// The queue's key in [`NAMED`], if it belongs to no lease.
+    name: Option<Box<[u8]>>,
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        let Some(name) = &self.name else { return };
+
+        // A new call may have replaced the entry already.
+        let mut queues = locked(&NAMED);
+        if queues.get(name).is_some_and(|queue| queue.strong_count() == 0) {
+            queues.remove(name);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +57,34 @@ struct Activity {
 }
 
 impl FencedQueue {
+    /// Returns this process's queue for the calls that have received a token for `name`. It exists
+    /// only as long as one of them has it.
+    #[must_use]
+    pub fn of_name(name: &[u8]) -> Self {
+        let mut queues = locked(&NAMED);
+        if let Some(shared) = queues.get(name).and_then(Weak::upgrade) {
+            return Self(shared);
+        }
+
+        let mut shared = Shared::default();
+        shared.name = Some(name.into());
+        let shared = Arc::new(shared);
+        queues.insert(name.into(), Arc::downgrade(&shared));
+        Self(shared)
+    }
+
+    /// Returns whether the calls of this queue have a lease, instead of a received token.
+    #[must_use]
+    pub fn has_lease(&self) -> bool {
+        self.0.name.is_none()
+    }
+
+    /// Returns the counter of the lease's commits.
+    #[must_use]
+    pub fn commits(&self) -> &CommitCounter {
+        &self.0.commits
+    }
+
     /// Creates the place of a new call, and starts its timeout.
     #[must_use]
     pub fn join(&self, timeout: Duration) -> Place {
@@ -44,9 +92,10 @@ impl FencedQueue {
     }
 
     /// Returns whether a block has begun, which proves that some database has the lease's token.
+    /// Without a lease, each call may have another token.
     #[must_use]
     pub fn has_installed(&self) -> bool {
-        self.0.has_installed.load(Ordering::Relaxed)
+        self.has_lease() && self.0.has_installed.load(Ordering::Relaxed)
     }
 
     fn set_block_running(&self, is_block_running: bool) {
@@ -95,12 +144,20 @@ impl Place {
     /// Returns the message for a call whose time is up before its turn.
     #[must_use]
     pub fn timeout_message(&self) -> &'static str {
-        if locked(&self.queue.0.activity).is_block_running {
-            "timed out waiting for the fence, which is blocked by an earlier fenced transaction of \
-             this lease; if that one waits for this call, they are nested, which cannot work"
-        } else {
-            "timed out waiting for the fence, behind an earlier call of this lease that is waiting \
-             for a connection, or is blocked by another holder's transaction"
+        let is_block_running = locked(&self.queue.0.activity).is_block_running;
+        match (self.queue.has_lease(), is_block_running) {
+            (true, true) => {
+                "timed out waiting for the fence, which is blocked by an earlier fenced transaction \
+                 of this lease; if that one waits for this call, they are nested, which cannot work"
+            }
+            (true, false) => {
+                "timed out waiting for the fence, behind an earlier call of this lease that is \
+                 waiting for a connection, or is blocked by another holder's transaction"
+            }
+            (false, _) => {
+                "timed out waiting for the fence, behind an earlier fenced call for this name in \
+                 this process; if that one waits for this call, they are nested, which cannot work"
+            }
         }
     }
 }
@@ -126,5 +183,23 @@ impl Drop for Turn {
         if was_running {
             self.queue.set_block_running(false);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_has_one_queue_until_its_last_call_ends() {
+        let first = FencedQueue::of_name(b"orders");
+        let place = FencedQueue::of_name(b"orders").join(Duration::ZERO);
+        assert_eq!(first, place.queue);
+        assert_ne!(first, FencedQueue::of_name(b"accounts"));
+
+        drop(first);
+        assert_eq!(locked(&NAMED).len(), 1);
+        drop(place);
+        assert!(locked(&NAMED).is_empty());
     }
 }

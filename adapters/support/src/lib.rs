@@ -12,6 +12,10 @@ pub mod connecting;
 #[cfg(feature = "events")]
 pub mod events;
 #[doc(hidden)]
+pub mod fenced_commits;
+#[doc(hidden)]
+pub mod fenced_nesting;
+#[doc(hidden)]
 pub mod fenced_queue;
 mod fork;
 #[cfg(feature = "http")]

@@ -118,7 +118,9 @@ async fn detach(lease: LeaseView) -> Result<Ticket, StoreError> {
         (DetachError::AtRisk, None) => StoreError::unknown(
             "cannot detach the lease: its last renewal failed or was not answered",
         ),
-        (_, Some(reason)) => StoreError::refused(Lost { reason }).with_kind(ErrorKind::LeaseLost),
+        (_, Some(reason)) => {
+            StoreError::refused(Lost::from(reason)).with_kind(ErrorKind::LeaseLost)
+        }
         (DetachError::NotHeld, None) => StoreError::refused(error).with_kind(ErrorKind::LeaseLost),
         (DetachError::Session | _, None) => StoreError::unsupported(error),
     })?;

@@ -1,7 +1,9 @@
 use std::{error::Error, fmt, io, time::Duration};
 
 use tenure_core::{Access, ConfigError, LossReason};
+use tenure_dialects::fenced::Commits;
 use tenure_store::{EmptyName, ErrorKind, LockName, StoreError, Unmet};
+use tenure_support::fenced_commits::CommitCount;
 
 use crate::context::Contended;
 
@@ -176,14 +178,33 @@ impl Error for AcquireError {
 ///
 /// It does not mean that the work has stopped. [`Guard::run`](crate::Guard::run) drops the work's
 /// future, but threads, tasks and requests that the work has started go on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// Fenced transactions that have committed stay committed, so read [`committed`](Self::committed)
+/// and [`commit_unknown`](Self::commit_unknown) before you repeat the work. Two values are equal if
+/// their reasons are.
+#[derive(Clone, Copy, Debug, Eq)]
 #[non_exhaustive]
 pub struct Lost {
     /// Why the lease was lost.
     pub reason: LossReason,
+    /// How many of the lease's fenced transactions had committed.
+    pub committed: u32,
+    /// Whether another one may have committed, or was still open.
+    pub commit_unknown: bool,
+    /// Whether the lease's `fenced` was called at all.
+    has_fenced: bool,
 }
 
 impl Lost {
+    pub(crate) const fn new(reason: LossReason, commits: CommitCount) -> Self {
+        Self {
+            reason,
+            committed: commits.committed,
+            commit_unknown: commits.is_unknown,
+            has_fenced: commits.has_calls,
+        }
+    }
+
     /// Returns [`ErrorKind::LeaseLost`].
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
@@ -193,7 +214,13 @@ impl Lost {
 
 impl From<LossReason> for Lost {
     fn from(reason: LossReason) -> Self {
-        Self { reason }
+        Self::new(reason, CommitCount::default())
+    }
+}
+
+impl PartialEq for Lost {
+    fn eq(&self, other: &Self) -> bool {
+        self.reason == other.reason
     }
 }
 
@@ -210,7 +237,13 @@ impl fmt::Display for Lost {
             LossReason::Forked => "it belongs to the parent of this forked process",
             LossReason::Closed => "its store was closed",
             _ => "the reason is unknown",
-        })
+        })?;
+
+        if self.has_fenced {
+            let commits = Commits { committed: self.committed, is_unknown: self.commit_unknown };
+            write!(f, "; {commits}")?;
+        }
+        Ok(())
     }
 }
 
@@ -265,6 +298,8 @@ impl<T> fmt::Debug for WithError<T> {
                 .debug_struct("Lost")
                 .field("reason", &error.reason)
                 .field("completed", &output.is_some())
+                .field("committed", &error.committed)
+                .field("commit_unknown", &error.commit_unknown)
                 .finish(),
         }
     }

@@ -19,6 +19,9 @@ impl Guard {
     /// Runs `block` in a transaction that commits only if no later holder has written. The lock can
     /// be in any store; `client`'s database needs the tables of [`init`](crate::init).
     ///
+    /// For one transaction under a lock, prefer [`Lock::fenced`](crate::Lock::fenced), which never
+    /// reports a loss after a commit.
+    ///
     /// ```
     /// # use tenure::{Guard, postgres::{FencedError, tokio_postgres::Client}};
     /// # async fn pay(guard: &Guard, client: &mut Client) -> Result<(), FencedError> {
@@ -85,7 +88,7 @@ impl FencedLease for Guard {
     }
 
     fn queue(&self) -> FencedQueue {
-        self.fenced_queue.get_or_init(FencedQueue::default).clone()
+        self.view().fenced_queue()
     }
 
     fn loss(&self) -> Option<LossReason> {

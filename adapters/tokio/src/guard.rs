@@ -32,18 +32,11 @@ use crate::{
 pub struct Guard {
     token: Token,
     driver: Driver,
-    #[cfg(feature = "postgres")]
-    pub(crate) fenced_queue: std::sync::OnceLock<tenure_support::fenced_queue::FencedQueue>,
 }
 
 impl Guard {
     pub(crate) const fn new(driver: Driver, token: Token) -> Self {
-        Self {
-            token,
-            driver,
-            #[cfg(feature = "postgres")]
-            fenced_queue: std::sync::OnceLock::new(),
-        }
+        Self { token, driver }
     }
 
     /// Returns the name of the lock.
@@ -81,7 +74,7 @@ impl Guard {
     ///
     /// [`Lost`] if [`held`](Self::held) would return `None`.
     pub fn check(&self) -> Result<(), Lost> {
-        self.view().loss().map_or(Ok(()), |reason| Err(Lost { reason }))
+        self.view().loss().map_or(Ok(()), |reason| Err(Lost::new(reason, self.view().commits())))
     }
 
     /// Returns the time until the deadline. Returns `None` if the lease is lost, or for a session
@@ -170,9 +163,9 @@ impl Guard {
     /// [`Lost`] if the lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
         let part = JobPart::start(slice::from_ref(self.view()));
-        let output = run_while_held(|| self.check(), self.lost(), work).await;
+        let output = run_while_held(|| self.view().loss(), self.lost(), work).await;
         part.finish();
-        output
+        output.map_err(|reason| Lost::new(reason, self.view().commits()))
     }
 
     /// Returns both tokens if this grant's token is not higher than the highest seen for the lock,
@@ -250,16 +243,18 @@ impl Guard {
 
 /// Polls `work` for as long as `check`, which reads the clock, passes. `lost` wakes the task.
 pub(crate) async fn run_while_held<F: Future>(
-    check: impl Fn() -> Result<(), Lost>,
+    loss: impl Fn() -> Option<LossReason>,
     lost: impl Future<Output = LossReason>,
     work: F,
-) -> Result<F::Output, Lost> {
+) -> Result<F::Output, LossReason> {
     let mut lost = pin!(lost);
     let mut work = pin!(work);
     poll_fn(move |cx| {
-        check()?;
+        if let Some(reason) = loss() {
+            return Poll::Ready(Err(reason));
+        }
         if let Poll::Ready(reason) = lost.as_mut().poll(cx) {
-            return Poll::Ready(Err(Lost { reason }));
+            return Poll::Ready(Err(reason));
         }
         work.as_mut().poll(cx).map(Ok)
     })

@@ -15,6 +15,8 @@ mod engine;
 mod error;
 #[cfg(feature = "postgres")]
 mod fenced;
+#[cfg(feature = "postgres")]
+mod fenced_lock;
 mod guard;
 mod identify;
 mod local_queue;
@@ -46,6 +48,8 @@ pub use connect::{AllClientsUpgraded, connect, connect_with, init, prune, schema
 pub use context::Contended;
 pub use election::{Election, Leadership};
 pub use error::{AcquireError, LockError, Lost, WithError};
+#[cfg(feature = "postgres")]
+pub use fenced_lock::FencedLock;
 pub use guard::Guard;
 pub use lock::{Lock, LockBuilder};
 pub use lock_request::{Outcome, Request};

@@ -9,6 +9,7 @@ use std::{
 };
 
 use tenure_core::LossReason;
+use tenure_support::fenced_commits::CommitCount;
 
 use crate::{
     error::{Lost, WithError},
@@ -81,20 +82,26 @@ impl Lock {
 
 /// What the scoped methods need from a guard.
 pub(crate) trait Scope {
-    fn still_held(&self) -> Result<(), Lost>;
+    fn loss(&self) -> Option<LossReason>;
 
-    fn loss(&self) -> impl Future<Output = LossReason> + Send;
+    fn commits(&self) -> CommitCount;
+
+    fn wait_lost(&self) -> impl Future<Output = LossReason> + Send;
 
     /// Releases the guard, without waiting for a store whose failures have already cost the lease.
     fn end(self) -> impl Future<Output = Released> + Send;
 }
 
 impl Scope for Guard {
-    fn still_held(&self) -> Result<(), Lost> {
-        self.check()
+    fn loss(&self) -> Option<LossReason> {
+        self.view().loss()
     }
 
-    fn loss(&self) -> impl Future<Output = LossReason> + Send {
+    fn commits(&self) -> CommitCount {
+        self.view().commits()
+    }
+
+    fn wait_lost(&self) -> impl Future<Output = LossReason> + Send {
         self.lost()
     }
 
@@ -110,7 +117,7 @@ pub(crate) async fn run_and_release<G: Scope, T>(
 ) -> Result<T, WithError<T>> {
     let outcome = {
         let work = async { work(&guard).await };
-        let mut running = pin!(run_while_held(|| guard.still_held(), guard.loss(), work));
+        let mut running = pin!(run_while_held(|| guard.loss(), guard.wait_lost(), work));
         poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx))) {
             Ok(polled) => polled.map(Ok),
             Err(panic) => Poll::Ready(Err(panic)),
@@ -118,12 +125,16 @@ pub(crate) async fn run_and_release<G: Scope, T>(
         .await
     };
 
-    let held = guard.still_held();
+    // The work has been dropped, so none of its transactions is still open.
+    let commits = guard.commits();
+    let lost = |reason, output| WithError::Lost { error: Lost::new(reason, commits), output };
+
+    let loss = guard.loss();
     let released = guard.end().await;
-    match (outcome, held.and_then(|()| released.check())) {
-        (Ok(Ok(output)), Ok(())) => Ok(output),
-        (Ok(Ok(output)), Err(error)) => Err(WithError::Lost { error, output: Some(output) }),
-        (Ok(Err(error)), _) => Err(WithError::Lost { error, output: None }),
+    match (outcome, loss.or_else(|| released.loss())) {
+        (Ok(Ok(output)), None) => Ok(output),
+        (Ok(Ok(output)), Some(reason)) => Err(lost(reason, Some(output))),
+        (Ok(Err(reason)), _) => Err(lost(reason, None)),
         (Err(panic), _) => resume_unwind(panic),
     }
 }

@@ -4,8 +4,6 @@ use futures_util::future::select_all;
 use tenure_core::{Basis, Instant, LossReason, Token};
 use tokio::sync::watch;
 
-use crate::error::Lost;
-
 /// The status of a lease, as last seen by its renewal task.
 ///
 /// Before you act on a lease, check [`Guard::held`](crate::Guard::held), which reads the clock.
@@ -134,8 +132,8 @@ impl Released {
     pub(crate) const UNCONFIRMED: Self = Self { confirmed: false, found_gone: false };
 
     /// Returns the loss that the release revealed.
-    pub(crate) const fn check(self) -> Result<(), Lost> {
-        if self.found_gone { Err(Lost { reason: LossReason::Gone }) } else { Ok(()) }
+    pub(crate) const fn loss(self) -> Option<LossReason> {
+        if self.found_gone { Some(LossReason::Gone) } else { None }
     }
 }
 

@@ -23,7 +23,7 @@ impl Watch {
     ///
     /// [`Lost`] with the reason.
     pub fn check(&self) -> Result<(), Lost> {
-        self.0.loss().map_or(Ok(()), |reason| Err(Lost { reason }))
+        self.0.check()
     }
 
     /// Returns the time until the deadline, like [`Guard::remaining`](crate::Guard::remaining).

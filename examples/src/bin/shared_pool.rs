@@ -9,7 +9,7 @@ use axum::{
     routing::post,
 };
 use sqlx::{PgConnection, PgPool};
-use tenure_lite::{Client, Error, FencedError, Sqlx, Tokio};
+use tenure_lite::{Client, Error, FencedError, Guard, Sqlx, Tokio};
 use tokio::net::TcpListener;
 
 const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
@@ -34,17 +34,17 @@ async fn main() -> anyhow::Result<()> {
     Ok(axum::serve(listener, router).await?)
 }
 
-/// If the client disconnects, axum drops this future. The transaction rolls back, and the lock is released.
+/// If the client disconnects, axum drops this future. The transaction rolls back unless its commit was
+/// sent, and the lock is released.
 async fn pay(State(app): State<App>, Path(id): Path<i64>) -> Result<String, StatusCode> {
     let name = format!("order:{id}");
-    let call = app.locks.with_timeout(&name, LOCK_TIMEOUT, async |guard| {
-        guard.fenced(&app.pool, async |tx| record_payment(tx, id).await).await
-    });
+    let block = async |tx: &mut PgConnection, _: &Guard<Tokio>| record_payment(tx, id).await;
 
-    match call.await {
-        Ok(Ok(number)) => Ok(format!("payment {number} of order {id}\n")),
-        Ok(Err(error)) => Err(unavailable(error)),
-        Err(Error::Busy) => Err(StatusCode::CONFLICT),
+    match app.locks.fenced_timeout(&name, LOCK_TIMEOUT, &app.pool, block).await {
+        Ok(number) => Ok(format!("payment {number} of order {id}\n")),
+        Err(FencedError::Acquire(Error::Busy)) => Err(StatusCode::CONFLICT),
+        // Unlike after 503, the client must look before it pays again.
+        Err(FencedError::CommitUnknown(_)) => Err(StatusCode::INTERNAL_SERVER_ERROR),
         Err(error) => Err(unavailable(error)),
     }
 }

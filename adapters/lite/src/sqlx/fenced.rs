@@ -7,23 +7,50 @@ use alloc::{
     string::{String, ToString as _},
     vec::Vec,
 };
-use core::pin::pin;
+use core::{pin::pin, time::Duration};
 
 use sqlx::{AssertSqlSafe, PgConnection, PgPool, PgTransaction, Row as _};
+use tenure_core::Token;
 use tenure_dialects::fenced::{
-    self as dialect, Answer, Attempt, Call, Claim, Server, Stage, Statement, Step,
+    self as dialect, Answer, Attempt, Call, Claim, Server, Stage, Statement, Step, TransactionId,
 };
-use tenure_support::fenced_queue::{FencedQueue, Place, Turn};
+use tenure_store::LockName;
+use tenure_support::{
+    fenced_commits::Undecided,
+    fenced_nesting::OpenBlock,
+    fenced_queue::{FencedQueue, Place, Turn},
+};
 
 use super::{connection::state_of, fenced_error::FencedError};
 use crate::{guard::Guard, host::Host};
 
-const NESTED: &str = "fenced transactions of one lease cannot be nested, because the inner one \
+const NESTED: &str = "fenced transactions of one lock cannot be nested, because the inner one \
     would wait for the outer one: use the outer transaction, or end it first";
 
-tokio::task_local! {
-    /// The queues of the leases whose blocks enclose the running code.
-    static OPEN_BLOCKS: Vec<FencedQueue>;
+/// Like [`Guard::fenced`], for a service that has received the `token` of the lock `name`. The calls
+/// for one name run one at a time in this process, and each waits behind another transaction for at
+/// most 60 s.
+///
+/// Accept a token only from a caller that you trust, because a huge one locks every holder out.
+///
+/// # Errors
+///
+/// The block's own error, after a rollback, or a [`FencedError`].
+pub async fn fenced<T, E: From<FencedError>>(
+    name: &str,
+    token: Token,
+    pool: &PgPool,
+    block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
+) -> Result<T, E> {
+    LockName::new(name).map_err(|error| FencedError::Refused(error.to_string()))?;
+
+    let holder = Holder {
+        claim: Claim { name: name.as_bytes(), token },
+        queue: FencedQueue::of_name(name.as_bytes()),
+        timeout: dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE,
+        has_ended: || false,
+    };
+    holder.run(pool, block).await
 }
 
 impl<H: Host> Guard<H> {
@@ -34,6 +61,9 @@ impl<H: Host> Guard<H> {
     /// The block runs at most once, at the session's isolation level. Only its own connection is
     /// fenced, so read the data again on it. The transactions of one lease run one at a time, and
     /// each waits behind another transaction for at most two TTLs.
+    ///
+    /// For one transaction under a lock, prefer [`Client::fenced`](crate::Client::fenced), which
+    /// never reports a loss after a commit.
     ///
     /// # Errors
     ///
@@ -48,31 +78,58 @@ impl<H: Host> Guard<H> {
         pool: &PgPool,
         block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
     ) -> Result<T, E> {
-        let queue = self.grant.fenced_queue();
-        let mut open_blocks = OPEN_BLOCKS.try_with(Vec::clone).unwrap_or_default();
-        if open_blocks.contains(&queue) {
+        let holder = Holder {
+            claim: Claim { name: self.grant.name.as_bytes(), token: self.token() },
+            queue: self.grant.fenced_queue(),
+            timeout: self.grant.config.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS),
+            has_ended: || self.host.now() >= self.grant.deadline(),
+        };
+        holder.run(pool, block).await
+    }
+}
+
+/// What a call needs to know about the lock's holder.
+struct Holder<'a, F> {
+    claim: Claim<'a>,
+    queue: FencedQueue,
+    timeout: Duration,
+    /// Returns whether the lease is known to have ended.
+    has_ended: F,
+}
+
+impl<F: Fn() -> bool> Holder<'_, F> {
+    async fn run<T, E: From<FencedError>>(
+        &self,
+        pool: &PgPool,
+        block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let names = [self.claim.name];
+        self.queue.commits().record_call();
+        if !OpenBlock::enclosing(&self.queue, &names).is_empty() {
             return Err(FencedError::Refused(NESTED.into()).into());
         }
-        open_blocks.push(queue.clone());
 
-        let place =
-            queue.join(self.grant.config.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS));
+        let place = self.queue.join(self.timeout);
         let turn = self.wait_for_turn(&place).await?;
 
         let call = Call {
             dialect: Server::Postgres.dialect(),
-            claims: &[Claim { name: self.grant.name.as_bytes(), token: self.token() }],
+            claims: &[self.claim],
             isolation: None,
             idle_timeout: None,
             enclosing: &[],
             is_in_test_transaction: false,
         };
-        let stage = if queue.has_installed() { Stage::Work } else { Stage::Install };
-        let mut admitted = self.admit(pool, &call, stage, &place).await?;
+        let stage = if self.queue.has_installed() { Stage::Work } else { Stage::Install };
+        let (mut admitted, id) = self.admit(pool, &call, stage, &place).await?;
 
+        let outcome = self.queue.commits().begin_block();
+        self.check_lease()?;
         turn.begin_block();
-        let output = OPEN_BLOCKS.scope(open_blocks, block(&mut admitted.transaction)).await?;
-        admitted.commit(&call).await?;
+        let open = OpenBlock::new(self.queue.clone(), &names, id);
+        let output = open.scope(block(&mut admitted.transaction)).await?;
+
+        admitted.commit(&call, outcome).await?;
         Ok(output)
     }
 
@@ -98,7 +155,7 @@ impl<H: Host> Guard<H> {
         call: &Call<'_>,
         stage: Stage,
         place: &Place,
-    ) -> Result<Open, FencedError> {
+    ) -> Result<(Open, TransactionId), FencedError> {
         let mut progress = stage.into();
         loop {
             let (attempt, step) = Attempt::start(call, progress, place.remaining());
@@ -107,7 +164,7 @@ impl<H: Host> Guard<H> {
             self.check_lease()?;
 
             match step {
-                Step::RunBlock(_) => return Ok(open),
+                Step::RunBlock(id) => return Ok((open, id)),
                 Step::CommitAndContinue(next) => {
                     open.transaction.commit().await?;
                     progress = next;
@@ -124,7 +181,7 @@ impl<H: Host> Guard<H> {
     }
 
     fn check_lease(&self) -> Result<(), FencedError> {
-        if self.host.now() < self.grant.deadline() { Ok(()) } else { Err(FencedError::Lost) }
+        if (self.has_ended)() { Err(FencedError::Lost) } else { Ok(()) }
     }
 }
 
@@ -160,17 +217,28 @@ impl Open {
     }
 
     /// Verifies that the block has left the transaction intact, and commits it.
-    async fn commit(mut self, call: &Call<'_>) -> Result<(), FencedError> {
+    async fn commit(
+        mut self,
+        call: &Call<'_>,
+        mut outcome: Undecided<'_>,
+    ) -> Result<(), FencedError> {
         let step = self.attempt.after_block(call);
         self.exchange(call, step).await?;
 
-        self.transaction.commit().await.map_err(|error| {
-            if dialect::leaves_commit_unknown(Server::Postgres, &state_of(&error)) {
-                FencedError::CommitUnknown(error)
-            } else {
-                FencedError::Database(error)
+        outcome.begin_commit();
+        match self.transaction.commit().await {
+            Ok(()) => {
+                outcome.committed();
+                Ok(())
             }
-        })
+            Err(error) if dialect::leaves_commit_unknown(Server::Postgres, &state_of(&error)) => {
+                Err(FencedError::CommitUnknown(error))
+            }
+            Err(error) => {
+                outcome.refused();
+                Err(FencedError::Database(error))
+            }
+        }
     }
 }
 

@@ -3,6 +3,9 @@ use core::{error, fmt};
 
 use tenure_core::StaleToken;
 use tenure_dialects::fenced as dialect;
+use tenure_store::FenceError;
+
+use crate::error::Error;
 
 /// The error of a [fenced transaction](crate::Guard::fenced).
 #[derive(Debug)]
@@ -22,8 +25,10 @@ pub enum FencedError {
     NotCommitted(String),
     /// A statement or the commit failed, and nothing was committed.
     Database(sqlx::Error),
-    /// The connection failed during the commit, which may have taken effect.
+    /// The server or the connection failed during the commit, which may have taken effect.
     CommitUnknown(sqlx::Error),
+    /// The lock of a client's own `fenced` was not acquired, so the block did not run.
+    Acquire(Error),
 }
 
 impl FencedError {
@@ -55,13 +60,14 @@ impl fmt::Display for FencedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lost => f.write_str("the lease has ended, so the block did not run"),
-            Self::Stale(stale) => stale.fmt(f),
+            Self::Stale(stale) => FenceError::Stale(*stale).fmt(f),
             Self::NotInitialised => dialect::Error::NotInitialised.fmt(f),
             Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
                 f.write_str(text)
             }
             Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
             Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
+            Self::Acquire(error) => error.fmt(f),
         }
     }
 }

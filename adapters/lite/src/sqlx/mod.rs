@@ -3,6 +3,7 @@
 mod connection;
 mod fenced;
 mod fenced_error;
+mod fenced_lock;
 
 use alloc::{boxed::Box, string::String, sync::Arc};
 use core::{fmt, pin::Pin};
@@ -18,7 +19,7 @@ use tenure_dialects::{
 };
 
 use self::connection::{Connection, cells};
-pub use self::fenced_error::FencedError;
+pub use self::{fenced::fenced, fenced_error::FencedError};
 use crate::{
     backend::{Backend, BackendError, Request},
     client::Client,

@@ -24,8 +24,17 @@ pub enum FencedError {
     NotCommitted(String),
     /// A statement or the commit failed, and nothing was committed.
     Database(tokio_postgres::Error),
-    /// The connection failed during the commit, which may have taken effect.
+    /// The server or the connection failed during the commit, which may have taken effect.
     CommitUnknown(tokio_postgres::Error),
+    /// The lock of a lock's own `fenced` was not acquired, so the block did not run.
+    Acquire {
+        /// The cause, such as [`ErrorKind::Busy`].
+        kind: ErrorKind,
+        /// The `tenure::AcquireError`.
+        error: Box<dyn Error + Send + Sync>,
+    },
+    /// The lock's `at_most` ended the block of a lock's own `fenced`, and nothing was committed.
+    TimeLimit,
 }
 
 impl FencedError {
@@ -33,7 +42,8 @@ impl FencedError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Lost(_) => ErrorKind::LeaseLost,
+            Self::Acquire { kind, .. } => *kind,
+            Self::Lost(_) | Self::TimeLimit => ErrorKind::LeaseLost,
             Self::Stale(_) => ErrorKind::StaleToken,
             Self::NotInitialised => ErrorKind::NotInitialised,
             Self::Refused(_) => ErrorKind::InvalidArgument,
@@ -91,16 +101,27 @@ impl fmt::Display for FencedError {
             }
             Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
             Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
+            Self::Acquire { error, .. } => error.fmt(f),
+            Self::TimeLimit => f.write_str(
+                "the lease was lost: it reached its time limit (at_most), so the block was dropped \
+                 and the fenced transaction did not commit",
+            ),
         }
     }
 }
 
 impl Error for FencedError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
-        if let Self::Database(error) | Self::CommitUnknown(error) = self {
-            Some(error)
-        } else {
-            None
+        match self {
+            Self::Database(error) | Self::CommitUnknown(error) => Some(error),
+            Self::Acquire { error, .. } => error.source(),
+            Self::Lost(_)
+            | Self::Stale(_)
+            | Self::Timeout(_)
+            | Self::NotInitialised
+            | Self::Refused(_)
+            | Self::NotCommitted(_)
+            | Self::TimeLimit => None,
         }
     }
 }

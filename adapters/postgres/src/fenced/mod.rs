@@ -4,56 +4,58 @@
 //! fence and the lease's token for it. The calls of one lease wait for each other in a queue.
 
 mod error;
+mod holder;
 mod transaction;
 
 use std::{fmt, pin::pin, time::Duration};
 
 pub use error::FencedError;
-use tenure_core::LossReason;
+pub use holder::FencedLease;
+use tenure_core::Token;
 use tenure_dialects::fenced::{
     self as dialect, Attempt, Call, Claim, Progress, Server, Stage, TransactionId,
 };
-use tenure_support::fenced_queue::{FencedQueue, Place, Turn};
+use tenure_support::{
+    fenced_nesting::OpenBlock,
+    fenced_queue::{FencedQueue, Place, Turn},
+};
 use tokio_postgres::{Client, IsolationLevel, Transaction};
 
-use self::transaction::{Next, begin, commit, exchange};
+use self::{
+    holder::Holder,
+    transaction::{Next, begin, commit, exchange},
+};
 
-/// The lease of a [`Fenced`] transaction. `tenure`'s guards implement it.
-#[doc(hidden)]
-pub trait FencedLease: Sync {
-    /// Returns the fences and their tokens in any order, or `None` if the lease includes a reader.
-    fn claims(&self) -> Option<Vec<Claim<'_>>>;
-
-    /// Returns the TTL.
-    fn ttl(&self) -> Duration;
-
-    /// Returns the queue in which this lease's fenced transactions wait. It is always the same one.
-    fn queue(&self) -> FencedQueue;
-
-    /// Reads the clock, and returns why the lease is lost, if it is.
-    fn loss(&self) -> Option<LossReason>;
+/// Runs `block` in a transaction that commits only if no holder of the lock `name` with a higher
+/// `token` has written. It is for a service that has received the token, or has a ticket.
+///
+/// Accept a token only from a caller that you trust, because a huge one locks every holder out.
+/// [`Fenced::run`] has the details, and [`build_fenced`] the options.
+///
+/// # Errors
+///
+/// The block's own error, after a rollback, or a [`FencedError`].
+pub async fn fenced<T, E: From<FencedError>>(
+    name: &(impl AsRef<[u8]> + Sync + ?Sized),
+    token: Token,
+    client: &mut Client,
+    block: impl AsyncFnOnce(&mut Transaction<'_>) -> Result<T, E>,
+) -> Result<T, E> {
+    build_fenced(name, token).run(client, block).await
 }
 
-/// A block that the current task is running.
-#[derive(Clone)]
-struct OpenBlock {
-    /// The queue of its lease, which identifies that lease.
-    lease: FencedQueue,
-    transaction: TransactionId,
-    /// The queue of the calls inside it, which may be on other databases.
-    inner: FencedQueue,
-}
-
-tokio::task_local! {
-    /// The blocks that the current task is running, from the outermost to the innermost.
-    static OPEN_BLOCKS: Vec<OpenBlock>;
+/// Prepares a transaction like that of [`fenced()`], which has options or uses a pool. The calls for
+/// one name run one at a time in this process, and their default timeout is 60 s.
+pub fn build_fenced(name: &(impl AsRef<[u8]> + ?Sized), token: Token) -> Fenced<'_> {
+    Fenced::of(Holder::Remote(Claim { name: name.as_ref(), token }))
 }
 
 /// A transaction that commits only if no later holder of the lock has written. A guard's
-/// `build_fenced` creates it.
+/// `build_fenced` creates it, as does [`build_fenced`].
 #[must_use = "nothing happens before `run`"]
 pub struct Fenced<'a> {
-    lease: &'a dyn FencedLease,
+    holder: Holder<'a>,
+    queue: FencedQueue,
     isolation: Option<IsolationLevel>,
     timeout: Duration,
     idle_timeout: Option<Duration>,
@@ -64,15 +66,22 @@ pub struct Fenced<'a> {
 struct Admission {
     place: Place,
     turn: Turn,
-    /// The transactions of the same lease whose blocks enclose the call.
+    /// The transactions whose blocks enclose the call, and may have locked its fences.
     enclosing: Vec<TransactionId>,
 }
 
 impl<'a> Fenced<'a> {
     #[doc(hidden)]
     pub fn new(lease: &'a dyn FencedLease) -> Self {
-        let timeout = lease.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS);
-        Self { lease, isolation: None, timeout, idle_timeout: None, admission: None }
+        Self::of(Holder::Lease(lease))
+    }
+
+    fn of(holder: Holder<'a>) -> Self {
+        let queue = holder.queue();
+        queue.commits().record_call();
+
+        let timeout = holder.default_timeout();
+        Self { holder, queue, isolation: None, timeout, idle_timeout: None, admission: None }
     }
 
     /// Sets the transaction's isolation level. The default is the session's.
@@ -125,7 +134,7 @@ impl<'a> Fenced<'a> {
         block: impl AsyncFnOnce(&mut Transaction<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
         let Admission { place, turn, enclosing } = self.admit().await?;
-        let claims = self.claims()?;
+        let claims = self.holder.claims()?;
         let call = Call {
             dialect: Server::Postgres.dialect(),
             claims: &claims,
@@ -139,7 +148,7 @@ impl<'a> Fenced<'a> {
         // retried, and the last one runs the block.
         let mut progress = self.first_stage(&call);
         loop {
-            self.check()?;
+            self.holder.check()?;
             let (mut attempt, step) = Attempt::start(&call, progress, place.remaining());
             let mut transaction = begin(client, self.isolation, &call).await?;
 
@@ -153,13 +162,15 @@ impl<'a> Fenced<'a> {
                     progress = next;
                 }
                 Next::RunBlock(id) => {
-                    self.check()?;
+                    let outcome = self.queue.commits().begin_block();
+                    self.holder.check()?;
                     turn.begin_block();
-                    let output = OPEN_BLOCKS.scope(self.open(id), block(&mut transaction)).await?;
+                    let open = OpenBlock::new(self.queue.clone(), &names(&claims), id);
+                    let output = open.scope(block(&mut transaction)).await?;
 
                     let step = attempt.after_block(&call);
                     exchange(&transaction, &call, &mut attempt, step).await?;
-                    commit(transaction).await?;
+                    commit(transaction, outcome).await?;
                     return Ok(output);
                 }
                 Next::Commit => unreachable!("the block comes first"),
@@ -171,17 +182,15 @@ impl<'a> Fenced<'a> {
         if let Some(admission) = self.admission.take() {
             return Ok(admission);
         }
-        let claims = self.claims()?;
+        let claims = self.holder.claims()?;
 
-        let own_queue = self.lease.queue();
-        let mut blocks = open_blocks();
-        blocks.retain(|block| block.lease == own_queue);
+        let blocks = OpenBlock::enclosing(&self.queue, &names(&claims));
         let enclosing = blocks.iter().map(|block| block.transaction).collect();
-        let place = blocks.last().map_or(&own_queue, |block| &block.inner).join(self.timeout);
+        let place = blocks.last().map_or(&self.queue, |block| &block.inner).join(self.timeout);
 
         let mut waiting = pin!(place.wait());
         loop {
-            self.check()?;
+            self.holder.check()?;
             let slice = place.remaining().min(dialect::WAIT_SLICE);
             if let Ok(turn) = tokio::time::timeout(slice, &mut waiting).await {
                 return Ok(Admission { place, turn, enclosing });
@@ -193,38 +202,19 @@ impl<'a> Fenced<'a> {
         }
     }
 
-    fn claims(&self) -> Result<Vec<Claim<'a>>, FencedError> {
-        let refusal = || FencedError::Refused(dialect::READER.to_owned());
-        let mut claims = self.lease.claims().ok_or_else(refusal)?;
-        claims.sort_by_key(|claim| claim.name);
-        Ok(claims)
-    }
-
     fn first_stage(&self, call: &Call<'_>) -> Progress {
         if !call.enclosing.is_empty() {
             Stage::Probe.into()
-        } else if self.lease.queue().has_installed() {
+        } else if self.queue.has_installed() {
             Stage::Work.into()
         } else {
             Stage::Install.into()
         }
     }
-
-    /// Returns the open blocks, together with this call's.
-    fn open(&self, transaction: TransactionId) -> Vec<OpenBlock> {
-        let mut blocks = open_blocks();
-        let inner = FencedQueue::default();
-        blocks.push(OpenBlock { lease: self.lease.queue(), transaction, inner });
-        blocks
-    }
-
-    fn check(&self) -> Result<(), FencedError> {
-        self.lease.loss().map_or(Ok(()), |reason| Err(FencedError::Lost(reason)))
-    }
 }
 
-fn open_blocks() -> Vec<OpenBlock> {
-    OPEN_BLOCKS.try_with(Vec::clone).unwrap_or_default()
+fn names<'a>(claims: &[Claim<'a>]) -> Vec<&'a [u8]> {
+    claims.iter().map(|claim| claim.name).collect()
 }
 
 impl fmt::Debug for Fenced<'_> {

@@ -6,6 +6,7 @@ use futures_util::{TryStreamExt as _, future::join};
 use tenure_dialects::fenced::{
     self as dialect, Answer, Attempt, Call, Progress, Server, Statement, Step, TransactionId,
 };
+use tenure_support::fenced_commits::Undecided;
 use tokio_postgres::{
     Client, Error, IsolationLevel, SimpleQueryMessage, Transaction,
     error::SqlState,
@@ -81,15 +82,25 @@ pub(super) async fn exchange<'a>(
     }
 }
 
-/// Commits the block's transaction.
-pub(super) async fn commit(transaction: Transaction<'_>) -> Result<(), FencedError> {
-    transaction.commit().await.map_err(|error| {
-        if dialect::leaves_commit_unknown(Server::Postgres, state_of(&error)) {
-            FencedError::CommitUnknown(error)
-        } else {
-            FencedError::Database(error)
+/// Commits the block's transaction, and records what is known of its outcome.
+pub(super) async fn commit(
+    transaction: Transaction<'_>,
+    mut outcome: Undecided<'_>,
+) -> Result<(), FencedError> {
+    outcome.begin_commit();
+    match transaction.commit().await {
+        Ok(()) => {
+            outcome.committed();
+            Ok(())
         }
-    })
+        Err(error) if dialect::leaves_commit_unknown(Server::Postgres, state_of(&error)) => {
+            Err(FencedError::CommitUnknown(error))
+        }
+        Err(error) => {
+            outcome.refused();
+            Err(FencedError::Database(error))
+        }
+    }
 }
 
 /// Returns the first row of `statement`. It is not prepared, so it takes one round trip and works

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tenure_core::LossReason;
 use tenure_dialects::fenced::{Answer, Attempt, Call, Claim, Error, Server, Stage, Step};
 use tenure_postgres::{
-    Fenced, FencedError, FencedLease,
+    Fenced, FencedError, FencedLease, build_fenced, fenced,
     tokio_postgres::{Client, IsolationLevel, Transaction, error::SqlState},
 };
 use tenure_servers::postgres;
@@ -463,4 +463,56 @@ async fn calls_work_behind_pgbouncer() {
         outcome.unwrap();
     }
     assert_eq!(database.number(TOTAL).await, 20);
+}
+
+#[tokio::test]
+async fn a_received_token_shares_the_fence_of_its_lease() {
+    let (database, mut client) = orders().await;
+    let name = "received";
+    fenced(name, token(33), &mut client, increment).await.unwrap();
+    Lease::of(&[name], 34).fenced().run(&mut client, increment).await.unwrap();
+
+    let stale = fenced(name, token(33), &mut client, never).await;
+    assert!(matches!(stale, Err(FencedError::Stale(_))), "{stale:?}");
+    let nameless = fenced("", token(35), &mut client, never).await;
+    assert!(matches!(nameless, Err(FencedError::Refused(_))), "{nameless:?}");
+
+    assert_eq!(database.number(TOTAL).await, 2);
+    assert!(format!("{:?}", build_fenced(name, token(34))).contains(" timeout: 60s"));
+}
+
+#[tokio::test]
+async fn calls_for_one_name_take_one_connection_at_a_time() {
+    let (database, client) = orders().await;
+    let pool = tokio::sync::Mutex::new(client);
+
+    let call = async |number| {
+        let fenced = build_fenced("queued", token(number)).wait_for_turn().await?;
+        let mut client = pool.try_lock().expect("another call has the connection");
+        fenced.run(&mut client, increment).await
+    };
+    for outcome in join_all((1..=20).map(call)).await {
+        outcome.unwrap();
+    }
+    assert_eq!(database.number(TOTAL).await, 20);
+}
+
+#[tokio::test]
+async fn a_received_token_is_not_nested_with_another_call_for_its_name() {
+    let (database, mut client) = orders().await;
+    let mut second = database.client().await;
+    let lease = Lease::of(&["nested"], 34);
+    let received = || build_fenced("nested", token(34));
+
+    for (outer, inner) in
+        [(received(), received()), (received(), lease.fenced()), (lease.fenced(), received())]
+    {
+        let call = outer.run(&mut client, async |_| {
+            let error = inner.run(&mut second, never).await.unwrap_err();
+            assert!(error.to_string().contains("cannot be nested"), "{error}");
+            fenced("another name", token(1), &mut second, increment).await
+        });
+        call.await.unwrap();
+    }
+    assert_eq!(database.number(TOTAL).await, 3);
 }

@@ -2,6 +2,7 @@ use std::{fmt, pin::pin, time::Duration};
 
 use tenure_core::{Held, LossReason, Token};
 use tenure_store::{FenceError, Holder, LockName};
+use tenure_support::fenced_commits::CommitCount;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -97,12 +98,18 @@ guard_methods!(Guard);
 pub(super) trait Scope {
     fn still_held(&self) -> Result<(), Lost>;
 
+    fn commits(&self) -> CommitCount;
+
     fn end(self) -> Released;
 }
 
 impl Scope for Guard {
     fn still_held(&self) -> Result<(), Lost> {
         self.check()
+    }
+
+    fn commits(&self) -> CommitCount {
+        self.as_async().view().commits()
     }
 
     fn end(self) -> Released {

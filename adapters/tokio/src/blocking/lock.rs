@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     context::Contended,
-    error::{AcquireError, LockError, WithError},
+    error::{AcquireError, LockError, Lost, WithError},
     lock,
     process::thread,
 };
@@ -184,11 +184,12 @@ pub(super) fn run_and_release<G: Scope, T>(
     }
 
     let output = work(&guard);
-    let held = guard.still_held();
+    let loss = guard.still_held().err();
+    let commits = guard.commits();
     let released = guard.end();
-    match held.and_then(|()| released.check()) {
-        Ok(()) => Ok(output),
-        Err(error) => Err(WithError::Lost { error, output: Some(output) }),
+    match loss.or_else(|| Some(Lost::new(released.loss()?, commits))) {
+        None => Ok(output),
+        Some(error) => Err(WithError::Lost { error, output: Some(output) }),
     }
 }
 

@@ -4,6 +4,7 @@ use std::{fmt, ops::Deref, pin::pin, time::Duration};
 
 use tenure_core::{Basis, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
+use tenure_support::fenced_commits::CommitCount;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -144,6 +145,10 @@ impl AsRef<Self> for MultiGuard {
 impl<G: AsRef<MultiGuard> + Into<MultiGuard>> Scope for G {
     fn still_held(&self) -> Result<(), Lost> {
         self.as_ref().check()
+    }
+
+    fn commits(&self) -> CommitCount {
+        self.as_ref().as_async().view().commits()
     }
 
     fn end(self) -> Released {

@@ -2,11 +2,12 @@ use std::{future::pending, time::Duration};
 
 use futures_util::future::select_all;
 use tenure_core::{Basis, LossReason};
+use tenure_support::fenced_commits::CommitCount;
 
 use super::view::LeaseView;
 use crate::{
     engine::Usage,
-    error::AcquireError,
+    error::{AcquireError, Lost},
     status::{Status, Stopping, earlier},
 };
 
@@ -32,6 +33,14 @@ impl GroupView {
 
     pub(crate) fn loss(&self) -> Option<LossReason> {
         self.0.iter().find_map(LeaseView::loss)
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Lost> {
+        self.loss().map_or(Ok(()), |reason| Err(Lost::new(reason, self.commits())))
+    }
+
+    pub(crate) fn commits(&self) -> CommitCount {
+        self.0.iter().map(LeaseView::commits).sum()
     }
 
     /// Returns the shortest time left, once any lease has been warned or lost.

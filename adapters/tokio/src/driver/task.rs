@@ -2,14 +2,14 @@
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
     task::{Context, Poll, Wake as _, Waker},
     time::Duration,
 };
 
 use tenure_core::{Input, OpId, Reply};
 use tenure_store::StoreError;
-use tenure_support::locked;
+use tenure_support::{fenced_queue::FencedQueue, locked};
 
 use super::{
     batch::{Batches, Renewable},
@@ -30,6 +30,8 @@ pub(super) struct LeaseTask {
     generation: Option<Generation>,
     waker: Arc<LeaseWaker<Self>>,
     state: Mutex<State>,
+    /// The queue of the lease's fenced transactions, once there has been one.
+    pub(super) fenced_queue: OnceLock<FencedQueue>,
 }
 
 pub(super) struct State {
@@ -56,6 +58,7 @@ impl LeaseTask {
             context,
             waker: LeaseWaker::new(task.clone(), scheduler),
             state: Mutex::new(State { engine, timer: None, waiter: None, pending_release: None }),
+            fenced_queue: OnceLock::new(),
         })
     }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use tenure_core::{Held, Instant, LossReason, Nonce, TimeLimit, Token};
+use tenure_support::fenced_commits::CommitCount;
 use tokio::{sync::watch, time::sleep};
 
 use super::task::LeaseTask;
@@ -50,6 +51,22 @@ impl LeaseView {
 
     pub(crate) fn loss(&self) -> Option<LossReason> {
         self.with_engine(|engine| engine.loss()).unwrap_or(Some(LossReason::Forked))
+    }
+
+    /// Returns what the lease's fenced transactions have committed.
+    pub(crate) fn commits(&self) -> CommitCount {
+        self.task.fenced_queue.get().map(|queue| queue.commits().count()).unwrap_or_default()
+    }
+
+    #[cfg(feature = "postgres")]
+    pub(crate) fn fenced_queue(&self) -> tenure_support::fenced_queue::FencedQueue {
+        self.task.fenced_queue.get_or_init(Default::default).clone()
+    }
+
+    /// Returns when the time limit is reached, if there is one. A loss does not change that.
+    #[cfg(feature = "postgres")]
+    pub(crate) fn time_limit_end(&self) -> Option<Instant> {
+        self.with_engine(Engine::time_limit_end)?
     }
 
     pub(crate) fn stopping(&self) -> Option<Stopping> {

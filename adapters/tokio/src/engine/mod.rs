@@ -195,6 +195,11 @@ impl Engine {
         self.machine.proclaim(self.context.now(), value);
     }
 
+    #[cfg(feature = "postgres")]
+    pub(crate) fn time_limit_end(&mut self) -> Option<Instant> {
+        self.machine.time_limit().map(|limit| limit.end())
+    }
+
     /// Starts or pauses the time limit, if there is one.
     pub(crate) fn adjust_time_limit(&mut self, adjust: fn(&mut TimeLimit, Instant)) {
         let now = self.context.now();

@@ -7,6 +7,7 @@ use std::{fmt, ops::Deref, sync::OnceLock, time::Duration};
 use futures_util::future::join_all;
 use tenure_core::{Basis, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
+use tenure_support::fenced_commits::CommitCount;
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -79,7 +80,7 @@ impl MultiGuard {
     ///
     /// [`Lost`] if [`held`](Self::held) would return `None`.
     pub fn check(&self) -> Result<(), Lost> {
-        self.view.loss().map_or(Ok(()), |reason| Err(Lost { reason }))
+        self.view.check()
     }
 
     /// Returns the time until the earliest deadline, like [`Guard::remaining`].
@@ -139,9 +140,9 @@ impl MultiGuard {
     /// [`Lost`] if a lease is lost before `work` completes.
     pub async fn run<F: Future>(&self, work: F) -> Result<F::Output, Lost> {
         let part = JobPart::start(&self.view.0);
-        let output = run_while_held(|| self.check(), self.lost(), work).await;
+        let output = run_while_held(|| self.view.loss(), self.lost(), work).await;
         part.finish();
-        output
+        output.map_err(|reason| Lost::new(reason, self.view.commits()))
     }
 
     /// Calls [`Holding::install_fence`] for every member. Call it once, before reading any of the
@@ -247,11 +248,15 @@ impl AsRef<Self> for MultiGuard {
 }
 
 impl<G: AsRef<MultiGuard> + Into<MultiGuard>> Scope for G {
-    fn still_held(&self) -> Result<(), Lost> {
-        self.as_ref().check()
+    fn loss(&self) -> Option<LossReason> {
+        self.as_ref().view.loss()
     }
 
-    fn loss(&self) -> impl Future<Output = LossReason> + Send {
+    fn commits(&self) -> CommitCount {
+        self.as_ref().view.commits()
+    }
+
+    fn wait_lost(&self) -> impl Future<Output = LossReason> + Send {
         self.as_ref().lost()
     }
 

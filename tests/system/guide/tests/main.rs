@@ -1,5 +1,6 @@
 //! Runs the shell blocks and the recipes of the guide.
 
+mod fenced_lock;
 mod flash;
 mod local;
 mod process;

@@ -37,8 +37,8 @@ mod rust {
         let mut client = super::connect(&db.url).await?;
         tokio::spawn(async move { deposit(&successor, &mut client, 10).await }).await??;
 
-        let error = add(&stale, &mut db.client, 20).await.unwrap_err();
-        assert!(matches!(error.downcast_ref(), Some(super::FencedError::Stale(_))), "{error}");
+        let late = stale.fenced(&mut db.client, async |_| Ok(())).await;
+        assert!(matches!(late, Err(super::FencedError::Stale(_))), "{late:?}");
         assert_eq!(db.number("SELECT balance FROM accounts").await?, 110);
         assert_eq!(stale.check_fence().await.unwrap_err().kind(), tenure::ErrorKind::StaleToken);
 
@@ -268,21 +268,21 @@ fn quoted(start: &str) -> Result<String> {
     Ok(code.with_context(|| format!("{OPERATIONS} has no `{start}…`"))?.to_owned())
 }
 
-async fn connect(url: &str) -> Result<Client> {
+pub(crate) async fn connect(url: &str) -> Result<Client> {
     let (client, connection) = tokio_postgres::connect(url, NoTls).await?;
     tokio::spawn(connection);
     Ok(client)
 }
 
 /// A PostgreSQL server with Tenure's tables and the tables that the recipes write to.
-struct Database {
-    client: Client,
-    url: String,
+pub(crate) struct Database {
+    pub(crate) client: Client,
+    pub(crate) url: String,
     _server: Server,
 }
 
 impl Database {
-    async fn start() -> Result<Self> {
+    pub(crate) async fn start() -> Result<Self> {
         let server = postgres::start(&[])?;
         let url = url("postgres", &[server.port()]);
         init(&url).await?;
@@ -326,7 +326,7 @@ impl Database {
             .await
     }
 
-    async fn number(&self, query: &str) -> Result<i64> {
+    pub(crate) async fn number(&self, query: &str) -> Result<i64> {
         Ok(self.client.query_one(query, &[]).await?.get(0))
     }
 }

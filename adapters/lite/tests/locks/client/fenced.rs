@@ -1,11 +1,11 @@
 //! Tests fenced transactions on sqlx: a write with a stale token is rejected (S17), and a new
 //! holder sees every earlier write (S18).
 
-use std::future::pending;
+use std::{future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use sqlx::{PgConnection, PgPool, query, query_scalar, raw_sql};
-use tenure_lite::FencedError;
+use tenure_lite::{Error, FencedError, Token, fenced};
 use tenure_servers::{Server, postgres::psql};
 use tokio::{join, select, sync::Notify};
 
@@ -169,4 +169,73 @@ async fn a_connection_that_ends_during_the_commit_leaves_the_outcome_unknown() {
     let result =
         client(&pool).with("job", async |guard| guard.fenced(&pool, increment).await).await;
     assert!(matches!(result, Ok(Err(FencedError::CommitUnknown(_)))), "{result:?}");
+}
+
+#[tokio::test]
+async fn one_call_can_be_spawned_and_releases_its_lock() {
+    let (_server, pool) = start_with_counter(2).await;
+
+    for expected in 1..=2 {
+        let pool = pool.clone();
+        let handler = tokio::spawn(async move {
+            let locks = client(&pool);
+            locks
+                .fenced_timeout("job", Duration::ZERO, &pool, async |tx, _| increment(tx).await)
+                .await
+        });
+        assert_eq!(handler.await.unwrap().unwrap(), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_loss_is_unknown_while_another_task_has_a_transaction_open() {
+    let (server, pool) = start_with_counter(2).await;
+    let is_open = Arc::new(Notify::new());
+    let may_commit = Arc::new(Notify::new());
+
+    let block = {
+        let is_open = Arc::clone(&is_open);
+        let may_commit = Arc::clone(&may_commit);
+        async move |tx: &mut PgConnection| {
+            is_open.notify_one();
+            may_commit.notified().await;
+            increment(tx).await
+        }
+    };
+    let mut task = None;
+    let locks = client(&pool);
+    let call = locks.with("job", async |guard| {
+        let pool = pool.clone();
+        task = Some(tokio::spawn(async move { guard.fenced(&pool, block).await }));
+        is_open.notified().await;
+        psql(&server, &["DELETE FROM tenure_v1_lease"]).unwrap();
+    });
+
+    let error = call.await.unwrap_err();
+    assert!(matches!(error, Error::Lost { committed: 0, commit_unknown: true, .. }), "{error:?}");
+    may_commit.notify_one();
+    assert_eq!(task.unwrap().await.unwrap().unwrap(), 1);
+}
+
+#[tokio::test]
+async fn a_received_token_is_fenced_like_its_lease() {
+    let (_server, pool) = start_with_counter(2).await;
+    let [old, new] = [33, 34].map(|number| Token::new(number).unwrap());
+
+    // The calls for a name wait in the process, so the pool keeps a connection for their blocks.
+    let call = |_| {
+        fenced("job", old, &pool, async |tx| {
+            counter(&pool).await;
+            increment(tx).await
+        })
+    };
+    assert!(join_all((0..10).map(call)).await.into_iter().map(Result::unwrap).eq(1..=10));
+
+    let nested = fenced("job", new, &pool, async |_| fenced("job", new, &pool, increment).await);
+    assert!(matches!(nested.await, Err(FencedError::Refused(_))));
+    assert!(matches!(fenced("", new, &pool, increment).await, Err(FencedError::Refused(_))));
+
+    let stale = fenced("job", old, &pool, increment).await.unwrap_err();
+    assert!(stale.to_string().contains("two lock stores share this fence"), "{stale}");
+    assert_eq!(counter(&pool).await, 10);
 }
