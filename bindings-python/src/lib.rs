@@ -38,7 +38,7 @@ mod _native {
         operation::Operation,
         settings::{Period, Settings},
         store::{Store, connect, init, schema, slot_name},
-        testing::{Explorer, ExplorerAction, Participant, lose},
+        testing::{Explorer, ExplorerAction, Participant, fence_record, lose},
         ticket::Ticket,
     };
 

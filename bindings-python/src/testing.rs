@@ -4,7 +4,10 @@ use std::{future::poll_fn, mem, sync::Arc, task::Poll};
 
 use pyo3::prelude::*;
 use tenure::{ErrorKind, testing::explorer};
-use tenure_dialects::pauses::{Action, Ending, Options, Side};
+use tenure_dialects::{
+    pauses::{Action, Ending, Language, Options, Point, Side},
+    record::Id,
+};
 
 use crate::{
     convert::duration,
@@ -41,6 +44,7 @@ impl Explorer {
         timeout: Option<f64>,
         blocked_after: Option<f64>,
         can_ask: bool,
+        has_database: bool,
     ) -> Result<Self> {
         let options = Options {
             replay,
@@ -48,6 +52,8 @@ impl Explorer {
             timeout: timeout.map(duration),
             blocked_after: blocked_after.map(duration),
             can_ask,
+            has_database,
+            language: Language::Python,
             ..Options::default()
         };
 
@@ -111,8 +117,16 @@ impl Participant {
     }
 
     // Reports that this side has reached the pause point `label`. Returns whether it may go on.
-    fn reach(&self, label: &str) -> bool {
-        self.0.reach(label)
+    fn reach(&self, label: &str, is_own: bool) -> bool {
+        self.0.reach(if is_own { Point::Own(label) } else { Point::User(label) })
+    }
+
+    fn report_step(&self, text: String) {
+        self.0.report_step(text);
+    }
+
+    fn held_names(&self) -> Vec<Vec<u8>> {
+        self.0.held_names().iter().map(|name| name.as_bytes().to_vec()).collect()
     }
 
     fn expire(&self) {
@@ -153,6 +167,12 @@ pub(crate) fn lose(address: String, name: Vec<u8>) -> Operation {
         explorer::losses_delivered().await?;
         Ok(was_held)
     })
+}
+
+// Returns the ID of the fence `name` in SQLite's table.
+#[pyfunction]
+pub(crate) fn fence_record(name: &[u8]) -> String {
+    Id::of_fence(name).to_string()
 }
 
 /// Puts the operation at the end of the dispatcher's queue.

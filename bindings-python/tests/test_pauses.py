@@ -232,7 +232,7 @@ def loop_forever(store):
         ({"rival": lambda store: store.lock("other").acquire().release()}, "no rival"),
         ({"rival": lambda _: pytest.fail("the rival's own")}, "B failed with: Failed"),
         ({"check": lambda *_: False}, "without any pause(.|\n)*it returned False"),
-        ({"max_schedules": 3}, "more than 3"),
+        ({"max_schedules": 3}, "(?s)more than 3.*has 1 point,.*3 done, 4 expected"),
         ({"timeout": 0}, "timeout"),
         ({"work": loop_forever}, "passed 10000 points"),
         ({"work": hold_async}, "explore_pauses_async"),

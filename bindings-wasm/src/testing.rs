@@ -7,7 +7,9 @@
 use alloc::string::String;
 
 use tenure_core::Token;
-use tenure_dialects::pauses::{Action, Ending, Event, Exploration, Grant, Options, Side};
+use tenure_dialects::pauses::{
+    Action, Ending, Event, Exploration, Grant, Language, Options, Point, Side,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
@@ -28,6 +30,7 @@ js_struct! {
         timeout: Option<Micros>,
         blocked_after: Option<Micros>,
         can_ask: bool,
+        has_database: bool,
     }
 }
 
@@ -36,6 +39,7 @@ js_enum! {
         Granted { name: String, token: Token },
         Released { name: String, token: Token },
         Busy,
+        Step { text: String },
         Ended { ending: Ending, text: String },
     }
 }
@@ -62,7 +66,7 @@ pub(crate) struct RawExploration(Exploration);
 /// Begins an exploration with `ExplorationOptions`.
 #[wasm_bindgen]
 pub fn new_exploration(options: &JsValue) -> Result<RawExploration, JsValue> {
-    let ExplorationOptions { replay, max_schedules, timeout, blocked_after, can_ask } =
+    let ExplorationOptions { replay, max_schedules, timeout, blocked_after, can_ask, has_database } =
         ExplorationOptions::from_js(options)?;
     let options = Options {
         replay,
@@ -71,7 +75,8 @@ pub fn new_exploration(options: &JsValue) -> Result<RawExploration, JsValue> {
         blocked_after,
         can_ask,
         points_may_vary: false,
-        is_camel_case: true,
+        has_database,
+        language: Language::JavaScript,
     };
     Exploration::new(options).map(RawExploration).map_err(|message| host::range_error(&message))
 }
@@ -96,8 +101,9 @@ impl RawExploration {
     }
 
     /// Reports a point, and returns whether the side may go on at once.
-    pub fn reach(&mut self, is_rival: bool, label: &str) -> bool {
-        self.0.reach(to_side(is_rival), label)
+    pub fn reach(&mut self, is_rival: bool, label: &str, is_own: bool) -> bool {
+        let point = if is_own { Point::Own(label) } else { Point::User(label) };
+        self.0.reach(to_side(is_rival), point)
     }
 
     /// Reports a `SideEvent`.
@@ -107,6 +113,7 @@ impl RawExploration {
             SideEvent::Granted { name, token } => Event::Granted(grant(name, token)),
             SideEvent::Released { name, token } => Event::Released(grant(name, token)),
             SideEvent::Busy => Event::Busy,
+            SideEvent::Step { text } => Event::Step(text),
             SideEvent::Ended { ending, text } => Event::Ended(ending, text),
         };
         self.0.handle(to_side(is_rival), event);

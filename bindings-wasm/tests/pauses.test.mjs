@@ -1,16 +1,13 @@
-// `tenure/testing`: on data in memory, and with the guide's examples on PostgreSQL.
+// `tenure/testing` on data in memory.
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import pg from "pg";
-import { Fence, LockManager, memory, postgres } from "tenure";
+import { Fence, LockManager, memory } from "tenure";
 import { ExplorationError, checkpoint, explorePauses, lose } from "tenure/testing";
 
 import { bundle } from "./downloads.mjs";
-import { blocksOf, evaluate } from "./fenced/guide.mjs";
-import { startPostgres } from "./servers.mjs";
 
 const limit = { timeout: 300_000 };
 
@@ -139,12 +136,13 @@ test("a test that proves nothing fails, and bad options name their cause", limit
     [{ check: () => false }, /without any pause.*it returned false/s],
     [{ check: () => 0 }, /it returned 0/],
     [{ work: (store) => new LockManager(store).request("account", () => void checkpoint()) }, /await each/],
-    [{ maxSchedules: 3 }, /more than 3.*maxSchedules/],
+    [{ maxSchedules: 3 }, /more than 3.*maxSchedules.*has 1 point,.*3 done, 4 expected/s],
     [{ timeout: 0 }, /timeout/],
     [{ work: (store) => new LockManager(store).request("account", loopForever) }, /passed 10000 points/],
     [{ check: undefined }, /check must be a function/],
     [{ is_blocked: nothing }, /no option "is_blocked"/],
     [{ isBlocked: () => ({ rows: [] }) }, /must return a boolean/],
+    [{ database: { query: nothing } }, /must be a Pool of pg/],
     [{ replay: "soon" }, /replay must be/],
     [{ timeout: -1 }, /timeout/],
   ]) {
@@ -182,40 +180,4 @@ test("it works in CommonJS, and is in no bundle of a program", limit, async () =
 
   const { files } = await bundle('export * from "tenure";', "page");
   assert.doesNotMatch(Buffer.from(files[0].contents).toString(), /exploration/i);
-});
-
-test("the guide's test passes its deposit on PostgreSQL, and finds two mistakes", limit, async (t) => {
-  const { url } = await startPostgres();
-  const admin = new pg.Client(url);
-  await admin.connect();
-  t.after(() => admin.end());
-  await postgres(admin).init();
-  await admin.query("CREATE TABLE accounts AS SELECT 7 AS id, 0 AS balance");
-
-  async function runGuideTest(deposit) {
-    const pool = new pg.Pool({ connectionString: url });
-    const code = blocksOf("guide/pauses", "JavaScript")[0].replaceAll(/^import .*/gm, "");
-    let run;
-    const given = { assert, LockManager, checkpoint, explorePauses, admin, pool, deposit };
-    evaluate(code, [], { ...given, test: (_, body) => (run = body) });
-    await run().finally(() => pool.end());
-  }
-
-  const read = async (db) => (await db.query("SELECT balance FROM accounts")).rows[0].balance;
-  const write = (db, balance) => db.query("UPDATE accounts SET balance = $1", [balance]);
-
-  const readsEarly = (locks, pool, amount) =>
-    locks.request("account:7", async (lease) => {
-      const balance = await read(pool);
-      await lease.fenced(pool, (client) => write(client, balance + amount));
-    });
-  const admitsApart = (locks, pool, amount) =>
-    locks.request("account:7", async ({ token }) => {
-      await pool.query("SELECT tenure_admit('account:7', $1)", [token]);
-      await write(pool, (await read(pool)) + amount);
-    });
-
-  await runGuideTest(evaluate(blocksOf("guide/fencing", "JavaScript")[0], ["deposit"]).deposit);
-  await assert.rejects(runGuideTest(readsEarly), /the balance is 10/);
-  await assert.rejects(runGuideTest(admitsApart), /the balance is 10/);
 });

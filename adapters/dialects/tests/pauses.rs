@@ -14,7 +14,7 @@ use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use tenure_core::Token;
-use tenure_dialects::pauses::{Action, Ending, Event, Exploration, Grant, Options, Side};
+use tenure_dialects::pauses::{self, Action, Ending, Event, Exploration, Grant, Options, Side};
 
 /// One instruction of a side's script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,13 +22,15 @@ enum Step {
     Acquire,
     /// A place at which the exploration may pause the side.
     Point,
+    /// Such a place at one of Tenure's own statements.
+    OwnPoint,
     LockRow,
     Write,
     Commit,
     Release,
 }
 
-use Step::{Acquire, Commit, LockRow, Point, Release, Write};
+use Step::{Acquire, Commit, LockRow, OwnPoint, Point, Release, Write};
 
 const THREE_WRITES: &[Step] = &[Acquire, Point, Write, Point, Write, Point, Write, Release];
 
@@ -150,16 +152,24 @@ impl Simulation {
                 world.tokens[index] = world.tokens[1 - index] + 1;
                 self.exploration.handle(side, Event::Granted(grant(world.tokens[index])));
             }
-            Some(Point) => {
+            Some(step @ (Point | OwnPoint)) => {
+                let point = if *step == Point {
+                    pauses::Point::User("point")
+                } else {
+                    pauses::Point::Own("own")
+                };
                 world.points += 1;
-                if !self.exploration.reach(side, "point") {
+                if !self.exploration.reach(side, point) {
                     world.states[index] = State::AtPoint;
                 }
             }
             Some(LockRow) if world.row_holder.is_some() => return,
             Some(LockRow) => world.row_holder = Some(index),
             Some(Write) => world.history.0.push(index),
-            Some(Commit) => world.row_holder = None,
+            Some(Commit) => {
+                world.row_holder = None;
+                self.exploration.handle(side, Event::Step("commits".into()));
+            }
             Some(Release) => {
                 world.lock_holder = world.lock_holder.filter(|holder| *holder != index);
                 self.exploration.handle(side, Event::Released(grant(world.tokens[index])));
@@ -248,6 +258,45 @@ fn a_limit_is_an_error_only_if_it_is_exceeded() {
 
     let never_commits = &[Acquire, Point, LockRow, Release];
     assert!(failure_of(never_commits, with_callback()).contains("timeout of 300s passed at B"));
+}
+
+#[test]
+fn an_exceeded_limit_gives_the_points_and_the_schedules() {
+    let limit = |max| Options { max_schedules: Some(max), ..with_callback() };
+    for max in [1, 8, 23] {
+        let counts =
+            format!("has 3 points, and the rival has 3. Schedules: {max} done, 24 expected");
+        let message = failure_of(THREE_WRITES, limit(max));
+        assert!(message.contains(&counts), "{message}");
+    }
+
+    // Only a point under the lock runs twice.
+    let also_outside = &[Point, Acquire, Point, Write, Release];
+    assert!(failure_of(also_outside, limit(1)).contains("1 done, 9 expected"));
+}
+
+#[test]
+fn a_timeout_gives_the_points_and_the_schedules() {
+    let mut simulation = Simulation::new(THREE_WRITES, with_callback(), 1);
+    let timeout = |time| Options { timeout: Some(time), ..with_callback() };
+    simulation.run();
+
+    let message = failure_of(THREE_WRITES, timeout(simulation.elapsed / 2));
+    assert!(message.contains("has 3 points") && message.contains("done, 24 expected"), "{message}");
+    assert!(failure_of(THREE_WRITES, timeout(Duration::ZERO)).contains("not been counted"));
+}
+
+#[test]
+fn an_own_point_is_explored_and_is_shown_only_as_a_pause() {
+    let script = &[Acquire, OwnPoint, Write, Point, Write, OwnPoint, Commit, Release];
+    let all = Simulation::new(script, with_callback(), 1).run();
+    assert_eq!(all, Action::Pass { schedules: 24, blocked: 0 });
+
+    let message = failure_of(script, Options { max_schedules: Some(1), ..with_callback() });
+    for shown in ["A is paused at point 1: own", "A passes point 2: point", "B commits"] {
+        assert!(message.contains(shown), "{message}");
+    }
+    assert!(!message.contains("point 3"), "{message}");
 }
 
 #[test]

@@ -124,7 +124,7 @@ def callback(argument: str, function: Callable[..., object]) -> Callable[[Any], 
         signature = inspect.signature(function)
     except (TypeError, ValueError):  # Some built-in functions have no signature.
         return functools.partial(_call_with_or_without, function)
-    takes_one, takes_none = _accepts(signature, None), _accepts(signature)
+    takes_one, takes_none = accepts(signature, None), accepts(signature)
     if takes_one:
         return functools.partial(_call_with_or_without, function) if takes_none else function
     if takes_none:
@@ -148,7 +148,7 @@ def _call_with_or_without(function: Callable[..., object], argument: object) -> 
     return function()
 
 
-def _accepts(signature: inspect.Signature, *arguments: object) -> bool:
+def accepts(signature: inspect.Signature, *arguments: object) -> bool:
     try:
         signature.bind(*arguments)
     except TypeError:

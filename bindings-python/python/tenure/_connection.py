@@ -5,13 +5,20 @@ from __future__ import annotations
 import copy
 import os
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from contextvars import ContextVar
+from typing import Any, Generic, TypeVar
+from weakref import WeakKeyDictionary
 
 from . import _native
 from ._errors import TenureError, as_attribute_error
 from ._process import prepare, request, request_async
 
 T = TypeVar("T")
+
+# Returns what a lazy store stands for in this thread or task, if that is a side of an exploration.
+find_stand_in: ContextVar[Callable[[], StandIn | None]] = ContextVar(
+    "tenure_stand_in", default=lambda: None
+)
 
 
 class Connection:
@@ -20,24 +27,37 @@ class Connection:
     def __init__(self, address: str, native: _native.Store | None = None) -> None:
         self.native = native
         self.address = address
+        self._is_lazy = native is None
         self._closed = False
         # It resolves relative paths now, because the working directory may change.
         self._template = _native.Connector(address)
         # By process ID, because a child cannot complete its parent's attempt.
         self._connectors: dict[int, _native.Connector] = {}
 
+    def stand_in(self) -> StandIn | None:
+        """Return the connection that the calling thread or task uses instead of this one."""
+        return find_stand_in.get()() if self._is_lazy else None
+
     def get(self) -> _native.Store:
+        if stand_in := self.stand_in():
+            return stand_in.get()
         if self.native is None:
             self.native = request(self._connector().connect())
         return self.native
 
     async def get_async(self) -> _native.Store:
+        if stand_in := self.stand_in():
+            return stand_in.get()
         if self.native is None:
             self.native = await request_async(self._connector().connect())
         return self.native
 
     def close(self) -> _native.Operation[None]:
         """Begin to close the store, and return the operation that waits for the end."""
+        if self.stand_in():
+            # This store outlasts the side, and the side's other lazy stores share the stand-in.
+            return copy.copy(self._template).close()
+
         self._closed = True
         prepare()
         return self._connector().close() if self.native is None else self.native.close()
@@ -52,7 +72,7 @@ class Connection:
     @property
     def identity(self) -> object:
         """A value that is equal for two connections only if they have the same locks."""
-        return self.address, self.get().scope
+        return (self.stand_in() or self).address, self.get().scope
 
     def _connector(self) -> _native.Connector:
         connector = self._connectors.setdefault(os.getpid(), copy.copy(self._template))
@@ -61,15 +81,40 @@ class Connection:
         return connector
 
 
+class StandIn(Connection):
+    """The store of one side of an exploration, which that side also gets for each lazy store.
+
+    `on_use` is called at each use. That includes the `identity` that a lock reads after a grant,
+    before its holder gets the lease.
+    """
+
+    def __init__(self, address: str, native: _native.Store, on_use: Callable[[], None]) -> None:
+        super().__init__(address, native)
+        self._on_use = on_use
+        # What the objects of lazy stores have built from it.
+        self.derived: WeakKeyDictionary[Derived[Any], Any] = WeakKeyDictionary()
+
+    def get(self) -> _native.Store:
+        self._on_use()
+        return super().get()
+
+
 class Derived(Generic[T]):
     """A native object that is built from the store as soon as that is connected."""
 
     def __init__(self, connection: Connection, build: Callable[[_native.Store], T]) -> None:
         self.connection = connection
         self._build = build
-        self._value = None if connection.native is None else build(connection.native)
+        native = None if connection.stand_in() else connection.native
+        self._value = None if native is None else build(native)
 
     def get(self) -> T:
+        if stand_in := self.connection.stand_in():
+            if self not in stand_in.derived:
+                stand_in.derived[self] = self._build(stand_in.get())
+            value: T = stand_in.derived[self]
+            return value
+
         if self._value is None:
             self._value = self._build(self.connection.get())
         return self._value

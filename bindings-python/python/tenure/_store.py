@@ -51,6 +51,8 @@ def connect(address: Address, *, lazy: bool = False) -> Store:
 
     Relative paths in the address are resolved now in either case. Write `password_file=./NAME` for
     a file that does not exist yet.
+
+    In the functions that `tenure.testing` explores, a lazy store uses that test's store instead.
     """
     text = _text(address)
     if not lazy:

@@ -28,10 +28,18 @@ export function warner({ onWarning }: StoreOptions): Warn {
   };
 }
 
+/** Returns whether `tenure/testing` has caused a warning on purpose. */
+let isPlanned: ((message: string) => boolean) | undefined;
+
+/** Keeps the warnings that pass `test` from the console. @internal */
+export function hideWarnings(test: typeof isPlanned): void {
+  isPlanned = test;
+}
+
 /** Reports an event, which unlike a setting is worth a warning each time. */
 export function warnEachTime({ onWarning }: StoreOptions, message: string): void {
   if (onWarning) onWarning(message);
-  else console.warn(`tenure: ${message}`);
+  else if (!isPlanned?.(message)) console.warn(`tenure: ${message}`);
 }
 
 /** Returns the `warner` of a new store, after warning about options other than `onWarning` and the `known` ones. */

@@ -1,15 +1,22 @@
 // Carries out the actions of an exploration. The dialect chooses the schedules.
-import type { ExplorationAction } from "../generated/types.js";
+import { observeFenced } from "../fenced/observer.js";
+import type { ExplorationAction, FenceOffer } from "../generated/types.js";
 import { wasm } from "../module.js";
 import { memory } from "../stores/memory.js";
+import { hideWarnings } from "../stores/self-check.js";
 import type { Micros } from "../vocabulary.js";
+import { Database } from "./database.js";
 import { ExplorationError, describeError, describeValue } from "./outcome.js";
-import { type RawExploration, Side, type Thrown } from "./side.js";
+import { type RawExploration, Side, type Thrown, currentSide } from "./side.js";
+import { ObservedCall } from "./steps.js";
 import type { ExploreOptions, Report } from "./types.js";
 
 const FUNCTIONS = ["setup", "work", "check"];
 const OPTIONAL_FUNCTIONS = ["rival", "isBlocked"];
-const SETTINGS = ["blockedAfter", "replay", "maxSchedules", "timeout"];
+const SETTINGS = ["database", "blockedAfter", "replay", "maxSchedules", "timeout"];
+
+/** The director of each side, because several explorations may run at once. */
+const directors = new WeakMap<Side, Director>();
 
 // The test may replace these with fake ones later.
 const { setTimeout, clearTimeout } = globalThis;
@@ -24,33 +31,54 @@ const now = performance.now.bind(performance);
  */
 export async function explorePauses<T, R = T>(options: ExploreOptions<T, R>): Promise<Report> {
   checkOptions(options);
+  const database = options.database === undefined ? undefined : new Database(options.database);
   const exploration = wasm().new_exploration({
     replay: options.replay,
     maxSchedules: options.maxSchedules,
     timeout: toMicros(options.timeout),
     blockedAfter: toMicros(options.blockedAfter),
-    canAsk: options.isBlocked !== undefined,
+    canAsk: options.isBlocked !== undefined || database !== undefined,
+    hasDatabase: database !== undefined,
   });
 
+  observeFenced(observerOf);
+  hideWarnings(isPlannedLoss);
+
   try {
-    return await new Director(exploration, options).run();
+    if (database) await database.open();
+    return await new Director(exploration, options, database).run();
   } finally {
     exploration.free();
+    await database?.close();
   }
+}
+
+function observerOf(claims: readonly FenceOffer[]): ObservedCall | undefined {
+  const side = currentSide();
+  return side?.isRunning ? directors.get(side)?.observe(side, claims) : undefined;
+}
+
+/** `locks.fenced` warns of a loss after its commit. That would happen in many schedules, and bury a failure's timeline. */
+function isPlannedLoss(message: string): boolean {
+  return currentSide() !== undefined && /has committed, but the lease .*has ended/s.test(message);
 }
 
 class Director {
   readonly #exploration: RawExploration;
   readonly #options: ExploreOptions<any, any>;
+  readonly #database: Database | undefined;
   #first: Side;
   #rival: Side;
+  /** The fenced calls of the current schedule. */
+  #calls: ObservedCall[] = [];
   #checkError: Thrown | undefined;
   /** Ends the current wait. */
   #wake: (() => void) | undefined;
 
-  constructor(exploration: RawExploration, options: ExploreOptions<any, any>) {
+  constructor(exploration: RawExploration, options: ExploreOptions<any, any>, database: Database | undefined) {
     this.#exploration = exploration;
     this.#options = options;
+    this.#database = database;
     [this.#first, this.#rival] = this.#newSides();
   }
 
@@ -63,6 +91,7 @@ class Director {
         if (action.kind === "fail") throw new ExplorationError(action.message, action.replay, this.#cause());
 
         await this.#perform(action);
+        this.#database?.throwIfFailed();
       }
     } finally {
       this.#first.abandon();
@@ -70,11 +99,19 @@ class Director {
     }
   }
 
+  observe(side: Side, claims: readonly FenceOffer[]): ObservedCall {
+    const call = new ObservedCall(side, claims, this.#database);
+    this.#calls.push(call);
+    return call;
+  }
+
   async #perform(action: ExplorationAction): Promise<void> {
-    const { setup, work, rival = work, isBlocked } = this.#options;
+    const { setup, work, rival = work } = this.#options;
     switch (action.kind) {
       case "setup":
         [this.#first, this.#rival] = this.#newSides();
+        this.#calls = [];
+        this.#database?.beginSchedule();
         await setup();
         break;
       case "start":
@@ -93,7 +130,7 @@ class Director {
         await this.#wait(action.time);
         break;
       case "askIfBlocked":
-        this.#answer(await isBlocked!());
+        this.#exploration.answered(await this.#isBlocked());
         break;
       case "check":
         await this.#check();
@@ -104,7 +141,14 @@ class Director {
   #newSides(): [Side, Side] {
     const store = memory();
     const wake = () => this.#wake?.();
-    return [new Side(this.#exploration, false, store, wake), new Side(this.#exploration, true, store, wake)];
+    const onGrant = this.#database?.useFence.bind(this.#database);
+
+    const newSide = (isRival: boolean) => {
+      const side = new Side(this.#exploration, isRival, store, wake, onGrant);
+      directors.set(side, this);
+      return side;
+    };
+    return [newSide(false), newSide(true)];
   }
 
   #side({ isRival }: { isRival: boolean }): Side {
@@ -121,10 +165,14 @@ class Director {
     });
   }
 
-  /** A query's result is truthy whatever it holds, and would make every schedule count as blocked. */
-  #answer(answer: unknown): void {
+  async #isBlocked(): Promise<boolean> {
+    const { isBlocked } = this.#options;
+    const answer: unknown = isBlocked ? await isBlocked() : false;
+    // A query's result is truthy whatever it holds, and would make every schedule count as blocked.
     if (typeof answer !== "boolean") throw new TypeError(`isBlocked must return a boolean, not ${typeof answer}`);
-    this.#exploration.answered(answer);
+
+    const isQueued = this.#calls.some((call) => this.#calls.some((other) => call.waitsFor(other)));
+    return answer || isQueued || ((await this.#database?.isBlocked()) ?? false);
   }
 
   async #check(): Promise<void> {

@@ -6,6 +6,9 @@ import type { Call, Store } from "../store.js";
 import type { Nonce, Reply, Token } from "../vocabulary.js";
 import { backendOf, revealLoss } from "./lose.js";
 
+/** Gets the name of a granted lock. The side learns of the grant once this has resolved. @internal */
+export type OnGrant = (name: string) => Promise<void>;
+
 interface Lease {
   readonly call: Call;
   readonly token: Token;
@@ -17,11 +20,13 @@ export class SideStore {
   readonly store: Store & Closable;
   readonly #memory: Store;
   readonly #report: (event: SideEvent) => void;
+  readonly #onGrant: OnGrant | undefined;
   readonly #leases = new Map<Nonce, Lease>();
 
-  constructor(memory: Store, report: (event: SideEvent) => void) {
+  constructor(memory: Store, report: (event: SideEvent) => void, onGrant?: OnGrant) {
     this.#memory = memory;
     this.#report = report;
+    this.#onGrant = onGrant;
 
     const viewOf = (inner: Store): Store => ({ ...inner, ask: (call) => this.#ask(inner, call) });
     const sharing = { ...memory.sharing, readers: viewOf(memory.sharing!.readers) };
@@ -52,8 +57,15 @@ export class SideStore {
     const pretended = this.#pretendedReply(call);
     const asked = pretended ? answeredAtOnce(pretended) : inner.ask(call);
 
-    return afterAnswer(asked, (reply) => {
+    const observed = afterAnswer(asked, (reply) => {
       this.#observe(call, reply);
+      return reply;
+    });
+
+    const onGrant = this.#onGrant;
+    if (!onGrant) return observed;
+    return observed.then(async (reply) => {
+      if (reply.kind === "granted") await onGrant(call.lock);
       return reply;
     });
   }

@@ -6,7 +6,8 @@ import type { Ending, SideEvent } from "../generated/types.js";
 import type { Store } from "../store.js";
 import { watchWork } from "../work-hook.js";
 import { describeError, describeValue, kindOf } from "./outcome.js";
-import { SideStore } from "./side-store.js";
+import { beingSent } from "./own-statement.js";
+import { type OnGrant, SideStore } from "./side-store.js";
 import type { Outcome } from "./types.js";
 
 /** @internal */
@@ -17,7 +18,7 @@ export interface Thrown {
   readonly cause: unknown;
 }
 
-const current = new AsyncLocalStorage<Side>();
+const current = new AsyncLocalStorage<Side | undefined>();
 
 /**
  * Marks a point at which `explorePauses` pauses the calling function. Await it.
@@ -25,7 +26,18 @@ const current = new AsyncLocalStorage<Side>();
  * `label` names the point in a failure's timeline. Outside of an exploration this does nothing.
  */
 export async function checkpoint(label = "a checkpoint"): Promise<void> {
-  await current.getStore()?.reach(String(label));
+  const described = beingSent.getStore()?.relabel(String(label));
+  await currentSide()?.reach(described ?? String(label), { isOwn: described !== undefined });
+}
+
+/** @internal */
+export function currentSide(): Side | undefined {
+  return current.getStore();
+}
+
+/** @internal */
+export function outsideOfSides<T>(action: () => T): T {
+  return current.run(undefined, action);
 }
 
 /** @internal */
@@ -43,11 +55,15 @@ export class Side {
   #hasSettled = false;
   #state: "running" | "ended" | "abandoned" = "running";
 
-  constructor(exploration: RawExploration, isRival: boolean, memory: Store, onReport: () => void) {
+  constructor(exploration: RawExploration, isRival: boolean, memory: Store, onReport: () => void, onGrant?: OnGrant) {
     this.#exploration = exploration;
     this.#isRival = isRival;
     this.#onReport = onReport;
-    this.locks = new SideStore(memory, (event) => this.#report(event));
+    this.locks = new SideStore(memory, (event) => this.#report(event), onGrant);
+  }
+
+  get isRunning(): boolean {
+    return this.#state === "running";
   }
 
   start(work: (store: Store) => unknown): void {
@@ -58,12 +74,18 @@ export class Side {
     void current.run(this, () => this.#run(work));
   }
 
-  async reach(label: string): Promise<void> {
-    if (this.#state === "running" && !this.#exploration.reach(this.#isRival, label)) {
+  /** Waits until the side may pass a point. That `isOwn` if it is at one of Tenure's statements. */
+  async reach(label: string, { isOwn = false } = {}): Promise<void> {
+    if (this.#state === "running" && !this.#exploration.reach(this.#isRival, label, isOwn)) {
       this.#onReport();
       await new Promise<void>((resume) => this.#waiters.push(resume));
     }
     if (this.#state === "abandoned") throw new Error("the exploration has ended");
+  }
+
+  /** Adds a step to the timeline, such as "commits". */
+  reportStep(text: string): void {
+    this.#report({ kind: "step", text });
   }
 
   resume(): void {

@@ -16,9 +16,18 @@ export interface Report {
   readonly blocked: number;
 }
 
+/** A `Pool` of `pg`, without a dependency on its types. */
+interface PgPool {
+  readonly waitingCount: number;
+  connect(): PromiseLike<unknown>;
+}
+
 /** Each function may be `async`. Times are in milliseconds. */
 export interface ExploreOptions<T = unknown, R = T> {
-  /** Resets the data and its fences. Each schedule has a new store, whose tokens start at 1. */
+  /**
+   * Resets the data. Each schedule has a new store, whose tokens start at 1, so without `database` it must empty the
+   * fences too.
+   */
   setup: () => unknown;
   /** The function to pause. It must take its locks in `store`. */
   work: (store: Store) => T | PromiseLike<T>;
@@ -27,13 +36,18 @@ export interface ExploreOptions<T = unknown, R = T> {
   /** The function that takes the lock over. Default: `work`. */
   rival?: ((store: Store) => R | PromiseLike<R>) | undefined;
   /**
+   * The pool that the work uses. The test then has a point before and after each statement and after each commit, and
+   * detects a blocked side. In each schedule it removes a name's row from the fence before that name's first use.
+   */
+  database?: PgPool | undefined;
+  /**
    * Returns whether any statement in the database is waiting for a lock. The paused side then resumes, because its
    * transaction may be what the other side waits for.
    */
   isBlocked?: (() => boolean | PromiseLike<boolean>) | undefined;
   /**
    * How much longer than its slowest step a side must take to count as blocked. Default: 500, or never with
-   * `isBlocked`.
+   * `database` or `isBlocked`.
    */
   blockedAfter?: number | undefined;
   /** Runs only the schedule that a failure has named. */

@@ -8,8 +8,9 @@ use alloc::{format, string::String};
 use core::time::Duration;
 
 use super::{
-    Action, Ending, Event, Options, Side,
+    Action, Ending, Event, Options, Point, Side,
     blocking::BlockDetector,
+    coverage::Coverage,
     failure::Failure,
     party::Party,
     run::Run,
@@ -41,9 +42,8 @@ pub struct Exploration {
     /// differ in whether the first side learns of its loss.
     rival_has_more_points: bool,
     has_rival_succeeded: bool,
-    /// How many schedules have run.
-    schedules: u32,
-    /// In how many of them one side had to wait for the other.
+    coverage: Coverage,
+    /// In how many schedules one side had to wait for the other.
     blocked: u32,
 }
 
@@ -81,7 +81,7 @@ impl Exploration {
             deadlocked_since: None,
             rival_has_more_points: false,
             has_rival_succeeded: false,
-            schedules: 0,
+            coverage: Coverage::default(),
             blocked: 0,
         })
     }
@@ -89,8 +89,8 @@ impl Exploration {
     /// Reports that a side is at a point. Returns whether it may go on at once; otherwise it waits for
     /// [`Action::Resume`].
     #[must_use]
-    pub fn reach(&mut self, side: Side, label: &str) -> bool {
-        self.run.reach(side, label)
+    pub fn reach(&mut self, side: Side, point: Point<'_>) -> bool {
+        self.run.reach(side, point)
     }
 
     /// Reports what a side has done. Nothing may follow its [`Event::Ended`].
@@ -139,7 +139,8 @@ impl Exploration {
                     self.is_run_checked = false;
                 }
                 Next::Pass => {
-                    return Ok(Action::Pass { schedules: self.schedules, blocked: self.blocked });
+                    let schedules = self.coverage.done;
+                    return Ok(Action::Pass { schedules, blocked: self.blocked });
                 }
             }
         }
@@ -148,7 +149,7 @@ impl Exploration {
     fn enforce_limits(&mut self, elapsed: Duration) -> Result<(), Failure> {
         let timeout = self.options.timeout.unwrap_or(DEFAULT_TIMEOUT);
         if elapsed >= timeout {
-            return Err(Failure::TimedOut(timeout));
+            return Err(Failure::TimedOut(timeout, self.coverage));
         }
         if self.run.has_too_many_points() {
             return Err(Failure::TooManyPoints(max_points(&self.options)));
@@ -199,6 +200,7 @@ impl Exploration {
             return Ok(Next::Check);
         }
 
+        self.coverage.measure(first, &self.run.rival, self.replay.is_some());
         self.unpaused = first.clone();
         self.slowest_step = self.run.detector.longest_silence();
         Ok(Next::Run(Plan::Paused(self.replay.unwrap_or(Schedule::FIRST))))
@@ -212,8 +214,8 @@ impl Exploration {
         }
 
         let limit = self.options.max_schedules.unwrap_or(DEFAULT_MAX_SCHEDULES);
-        if self.schedules > limit {
-            return Err(Failure::TooManySchedules(limit));
+        if self.coverage.done > limit {
+            return Err(Failure::TooManySchedules(limit, self.coverage.within(limit)));
         }
 
         // A side that holds no lock at its pause has no loss to learn of.
@@ -228,6 +230,9 @@ impl Exploration {
         if !next.is_aware {
             self.rival_has_more_points = false;
         }
+        if next.pause != schedule.pause {
+            self.coverage.finish_point(!self.run.expired.is_empty());
+        }
         Ok(Next::Run(Plan::Paused(next)))
     }
 
@@ -241,7 +246,7 @@ impl Exploration {
         if self.run.has_paused_rival {
             self.rival_has_more_points = true;
         }
-        self.schedules = self.schedules.saturating_add(1);
+        self.coverage.done = self.coverage.done.saturating_add(1);
         self.blocked = self.blocked.saturating_add(self.run.was_blocked.into());
     }
 

@@ -9,7 +9,10 @@ use alloc::{
 };
 use core::time::Duration;
 
-use super::{Action, Ending, Options, Side, run::Run, schedule::Plan, timeline::printable};
+use super::{
+    Action, Ending, Language, Options, Side, coverage::Coverage, run::Run, schedule::Plan,
+    timeline::printable,
+};
 
 const LOSS_IS_NO_ROLLBACK: &str = "A lost lease does not mean that nothing was written: a holder can \
      commit first and learn of its loss afterwards. The check must allow for both.";
@@ -27,9 +30,9 @@ pub(super) enum Failure {
     FewerPoints { expected: u32 },
     NoRivalSucceeded,
     NoSuchPause,
-    TooManySchedules(u32),
+    TooManySchedules(u32, Coverage),
     TooManyPoints(u32),
-    TimedOut(Duration),
+    TimedOut(Duration, Coverage),
 }
 
 impl Failure {
@@ -61,17 +64,28 @@ impl Failure {
                 | Self::Error(..)
                 | Self::Deadlock
                 | Self::TooManyPoints(_)
-                | Self::TimedOut(_)
+                | Self::TimedOut(..)
         )
     }
 
     fn summary(&self, run: &Run, options: &Options) -> String {
-        let (max_schedules, is_blocked, blocked_after) = if options.is_camel_case {
+        let (max_schedules, is_blocked, blocked_after) = if options.language == Language::JavaScript
+        {
             ("maxSchedules", "isBlocked", "blockedAfter")
         } else {
             ("max_schedules", "is_blocked", "blocked_after")
         };
         let running = run.running_side.letter();
+        let given_store = if options.language == Language::Python {
+            "the store that it is given, or a lazy store"
+        } else {
+            "the store that it is given"
+        };
+        let (watcher, empty_fence) = if options.has_database {
+            ("the test", "remove the fence's row of each resource that is not named after its lock")
+        } else {
+            (is_blocked, "empty the fence's table")
+        };
 
         match self {
             Self::Check(_) => format!("the check failed {}", situation(run)),
@@ -83,46 +97,57 @@ impl Failure {
                  same order, or as a multi-lock",
                 situation(run)
             ),
+            Self::AlwaysBlocked if options.has_database => format!(
+                "a statement was waiting for a lock before the work had started, according to the \
+                 database or {is_blocked}: use a database that nothing else uses"
+            ),
             Self::AlwaysBlocked => format!(
                 "{is_blocked} returned true before the work had started: it must count only \
                  statements that wait for a lock, in a database that nothing else uses"
             ),
-            Self::NoLock => "nothing was tested, because the work took no lock: it must use the \
-                 store that it is given"
-                .into(),
+            Self::NoLock => format!(
+                "nothing was tested, because the work took no lock: it must use {given_store}"
+            ),
+            Self::NoPointUnderLock if options.has_database => {
+                "nothing was tested, because the work \
+                 sent no statement through the given database, and reached no checkpoint, while it \
+                 held its lock: pass the database that it uses"
+                    .into()
+            }
             Self::NoPointUnderLock => "nothing was tested, because the work reached no checkpoint \
                  while it held its lock: call one before and after each read and write, in the \
                  work's own thread or task"
                 .into(),
-            Self::RefusedWithoutPause => "the work was refused although it was not paused: tokens \
-                 start at 1 in each run, so setup must empty the fence's table"
-                .into(),
+            Self::RefusedWithoutPause => format!(
+                "the work was refused although it was not paused: tokens start at 1 in each run, so \
+                 setup must {empty_fence}"
+            ),
             Self::FewerPoints { expected } => format!(
                 "the work is not repeatable: it passed {expected} points in an earlier run, and only \
-                 {} in this one; setup must restore all of its data, and empty the fence's table",
+                 {} in this one; setup must restore all of its data, and {empty_fence}",
                 run.first.points_passed
             ),
-            Self::NoRivalSucceeded => "nothing was tested, because no rival took an expired lock \
-                 over and then returned normally: it must take the same lock, in the store that it \
-                 is given"
-                .into(),
+            Self::NoRivalSucceeded => format!(
+                "nothing was tested, because no rival took an expired lock over and then returned \
+                 normally: it must take the same lock, in {given_store}"
+            ),
             Self::NoSuchPause => {
                 "the schedule to replay does not fit, because a side ended before its \
                  pause: remove replay"
                     .into()
             }
-            Self::TooManySchedules(limit) => format!(
+            Self::TooManySchedules(limit, coverage) => format!(
                 "not every schedule was tested, because there are more than {limit}: use fewer \
-                 checkpoints, or raise {max_schedules}"
+                 checkpoints, or raise {max_schedules}\n\n{coverage}"
             ),
             Self::TooManyPoints(limit) => format!(
                 "not every schedule was tested, because {running} passed {limit} points without \
                  ending: limit its loops, or raise {max_schedules}"
             ),
-            Self::TimedOut(limit) => format!(
+            Self::TimedOut(limit, coverage) => format!(
                 "not every schedule was tested, because the timeout of {limit:?} passed at \
                  {running}'s step: raise it, or if {running} waits for something that \
-                 {is_blocked} does not see, such as a pool or a mutex, set {blocked_after}"
+                 {watcher} does not see, such as a pool or a mutex, set {blocked_after}\n\n{coverage}"
             ),
         }
     }

@@ -14,6 +14,7 @@
 )]
 
 mod blocking;
+mod coverage;
 mod exploration;
 mod failure;
 mod party;
@@ -69,8 +70,33 @@ pub struct Options {
     /// Whether two otherwise equal runs may pass different numbers of points, as they can when
     /// wake-ups arrive through a socket.
     pub points_may_vary: bool,
-    /// Whether messages spell options as JavaScript does.
-    pub is_camel_case: bool,
+    /// Whether the driver has the user's database, in which it adds points, detects blocking and
+    /// removes the fences' rows.
+    pub has_database: bool,
+    /// The language whose options and features the messages name.
+    pub language: Language,
+}
+
+/// The language of the functions under test.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Language {
+    /// Rust.
+    #[default]
+    Rust,
+    /// Python, in which a lazy store stands for the side's store.
+    Python,
+    /// JavaScript, whose options are in camel case.
+    JavaScript,
+}
+
+/// A place at which a side can be paused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Point<'a> {
+    /// A point in the user's code, with its label.
+    User(&'a str),
+    /// A point at one of Tenure's own statements, with its label. The timeline shows it only if the
+    /// side is paused there, because an [`Event::Step`] tells what those statements did.
+    Own(&'a str),
 }
 
 /// What a side has done, apart from reaching a point.
@@ -82,6 +108,8 @@ pub enum Event {
     Released(Grant),
     /// The store has answered that a lock is held.
     Busy,
+    /// It has done something in the database. The text is a predicate, such as `commits`.
+    Step(String),
     /// Its function has ended. The text shows the value or the error, and may be empty.
     Ended(Ending, String),
 }

@@ -6,7 +6,7 @@ use alloc::{collections::VecDeque, string::String, vec::Vec};
 
 use tenure_core::Role;
 
-use super::{Ending, Grant};
+use super::{Ending, Grant, Point, timeline::one_line};
 
 /// A point counts as a write if its label, in lower case, contains one of these words.
 const WRITES: [&str; 4] = ["insert", "update", "delete", "write"];
@@ -16,8 +16,8 @@ const WRITES: [&str; 4] = ["insert", "update", "delete", "write"];
 pub(super) struct Party {
     pub(super) has_started: bool,
     pub(super) ending: Option<Ending>,
-    /// The labels of the points at which it waits. Concurrent tasks can wait at several.
-    pub(super) waiting_at: VecDeque<String>,
+    /// The points at which it waits. Concurrent tasks can wait at several.
+    pub(super) waiting_at: VecDeque<Reached>,
     pub(super) points_passed: u32,
     pub(super) points_under_lock: u32,
     points_at_writes: u32,
@@ -31,6 +31,20 @@ pub(super) struct Party {
     pub(super) grants: Vec<Grant>,
     /// Every name that it has been granted.
     pub(super) names: Vec<Vec<u8>>,
+}
+
+/// A [`Point`] that a side has reached.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reached {
+    pub(super) label: String,
+    pub(super) is_own: bool,
+}
+
+impl From<Point<'_>> for Reached {
+    fn from(point: Point<'_>) -> Self {
+        let (Point::User(label) | Point::Own(label)) = point;
+        Self { label: one_line(label), is_own: matches!(point, Point::Own(_)) }
+    }
 }
 
 impl Party {

@@ -10,9 +10,9 @@ use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use core::time::Duration;
 
 use super::{
-    Action, Ending, Event, Grant, Side,
+    Action, Ending, Event, Grant, Point, Side,
     blocking::BlockDetector,
-    party::Party,
+    party::{Party, Reached},
     schedule::Plan,
     timeline::{Timeline, one_line},
 };
@@ -92,11 +92,11 @@ impl Run {
 
     /// Records that a side is at a point. Returns whether it may go on at once; otherwise it waits
     /// for [`Action::Resume`].
-    pub(super) fn reach(&mut self, side: Side, label: &str) -> bool {
+    pub(super) fn reach(&mut self, side: Side, point: Point<'_>) -> bool {
         self.detector.reset();
         let party = self.party_mut(side);
         party.waits_for_lock = false;
-        party.waiting_at.push_back(one_line(label));
+        party.waiting_at.push_back(point.into());
 
         let is_next = side == self.running_side && self.party(side).waiting_at.len() == 1;
         let must_stop = self.is_at_pause() || self.has_too_many_points() || self.needs_settling();
@@ -121,6 +121,7 @@ impl Run {
                 self.party_mut(side).waits_for_lock = true;
                 self.log(side, " finds the lock held".into());
             }
+            Event::Step(text) => self.log(side, format!(" {}", one_line(&text))),
             Event::Ended(ending, text) => self.ended(side, ending, &text),
         }
         self.detector.reset();
@@ -193,7 +194,7 @@ impl Run {
     fn pause(&mut self) {
         let side = self.running_side;
         let party = self.party(side);
-        let label = party.waiting_at.front().map_or("", String::as_str);
+        let label = party.waiting_at.front().map_or("", |point| &point.label);
         self.log(side, format!(" is paused at point {}: {label}", party.next_point()));
         self.party_mut(side).is_paused = true;
 
@@ -251,8 +252,11 @@ impl Run {
 
     fn pass_point(&mut self) {
         let side = self.running_side;
-        let label = self.party_mut(side).waiting_at.pop_front().unwrap_or_default();
-        self.log(side, self.describe_passing(&label));
+        let Reached { label, is_own } =
+            self.party_mut(side).waiting_at.pop_front().unwrap_or_default();
+        if !is_own || self.party(side).is_paused {
+            self.log(side, self.describe_passing(&label));
+        }
 
         let party = self.party_mut(side);
         party.is_paused = false;

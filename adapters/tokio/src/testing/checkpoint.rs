@@ -8,6 +8,7 @@ use std::{
     task::Poll,
 };
 
+use tenure_dialects::pauses::Point;
 use tenure_support::locked;
 use tokio::sync::oneshot;
 
@@ -50,7 +51,7 @@ impl Gate {
 
     /// Reports a checkpoint. Returns a receiver to wait on, or `None` if the side may go on.
     fn reach(&self, label: &str) -> Option<oneshot::Receiver<()>> {
-        if self.participant.reach(label) {
+        if self.participant.reach(Point::User(label)) {
             return None;
         }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use tenure_core::{Nonce, Token};
-use tenure_dialects::pauses::{Ending, Event, Exploration, Grant, Side};
+use tenure_dialects::pauses::{Ending, Event, Exploration, Grant, Point, Side};
 use tenure_memory::MemoryStore;
 use tenure_store::{LockName, Notices};
 use tenure_support::locked;
@@ -52,17 +52,28 @@ impl Participant {
 
     /// Reports a point, and returns whether the side may go on at once.
     #[must_use]
-    pub fn reach(&self, label: &str) -> bool {
+    pub fn reach(&self, point: Point<'_>) -> bool {
         let state = locked(&self.state);
         if state.has_ended {
             return true;
         }
 
-        let may_pass = locked(&self.shared.exploration).reach(self.side, label);
+        let may_pass = locked(&self.shared.exploration).reach(self.side, point);
         if !may_pass {
             self.shared.reported.notify_one();
         }
         may_pass
+    }
+
+    /// Adds a step to the timeline. See [`Event::Step`].
+    pub fn report_step(&self, text: String) {
+        self.report(&locked(&self.state), Event::Step(text));
+    }
+
+    /// Returns the names that the side has been granted, and has not released.
+    #[must_use]
+    pub fn held_names(&self) -> Vec<LockName> {
+        locked(&self.state).leases.iter().map(|lease| lease.name.clone()).collect()
     }
 
     /// Frees the side's locks without telling it.

@@ -3,80 +3,59 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import functools
 import logging
+import threading
 import traceback
-from collections.abc import Callable
-from typing import NamedTuple, Optional
 
 from .. import _native
-from .._arguments import Duration, seconds
-from .._errors import InvalidArgument
+from .._fenced.observer import observing
 from .._process import flush_events, logger
+from .._store import Store
 from .._waiting import wait
-from .outcome import ExplorationError, Outcome, Report, describe_error
-from .runners import Runner, Work
-from .side import Side
-
-_MAX_LIMIT = 2**32 - 1
+from .arguments import Callbacks
+from .database import Database
+from .outcome import ExplorationError, Report, describe_error
+from .runners import Runner
+from .side import Side, current_side
+from .steps import Calls
 
 # How long to wait for the log's last events, in seconds.
 _FLUSH_TIMEOUT = 1
 
-
-class Callbacks(NamedTuple):
-    setup: Callable[[], object]
-    work: Work
-    check: Callable[[Outcome, Outcome], object]
-    rival: Work
-    is_blocked: Optional[Callable[[], object]]
-
-    @classmethod
-    def of(
-        cls,
-        setup: Callable[[], object],
-        work: Work,
-        check: Callable[[Outcome, Outcome], object],
-        rival: Work | None,
-        is_blocked: Callable[[], object] | None,
-    ) -> Callbacks:
-        callbacks = cls(setup, work, check, work if rival is None else rival, is_blocked)
-
-        for name, function in callbacks._asdict().items():
-            is_left_out = name == "is_blocked" and function is None
-            if not (callable(function) or is_left_out):
-                raise TypeError(f"{name} must be a function, not {type(function).__name__}")
-        return callbacks
-
-
-def new_explorer(
-    callbacks: Callbacks,
-    blocked_after: Duration | None,
-    replay: str | None,
-    max_schedules: int | None,
-    timeout: Duration | None,
-) -> _native.Explorer:
-    if max_schedules is not None and not 0 < max_schedules <= _MAX_LIMIT:
-        raise InvalidArgument(f"max_schedules must be from 1 to {_MAX_LIMIT}, not {max_schedules}")
-
-    return _native.Explorer(
-        replay,
-        max_schedules,
-        seconds("timeout", timeout),
-        seconds("blocked_after", blocked_after),
-        callbacks.is_blocked is not None,
-    )
+# A lock's own `fenced` logs this instead of raising it.
+_LOSS_AFTER_COMMIT = "has committed, but the lease was lost"
 
 
 class Director:
-    def __init__(self, explorer: _native.Explorer, callbacks: Callbacks, runner: Runner) -> None:
+    def __init__(
+        self,
+        explorer: _native.Explorer,
+        callbacks: Callbacks,
+        database: Database | None,
+        runner: Runner,
+    ) -> None:
         self._explorer = explorer
         self._callbacks = callbacks
+        self._database = database
         self._runner = runner
         self._sides: list[Side] = []
+        self._calls = Calls(None)
         self._check_error: BaseException | None = None
         self._is_stopped = False
+        self._ended = threading.Event()
 
     def run(self) -> Report:
+        __tracebackhide__ = True
+        with self._database.opened() if self._database else contextlib.nullcontext():
+            return self._explore()
+
+    def stop(self) -> None:
+        """Make `run` end soon. Any thread may call this."""
+        self._is_stopped = True
+
+    def _explore(self) -> Report:
         __tracebackhide__ = True
         log_filter = _WithoutPlannedLosses()
         logger.addFilter(log_filter)
@@ -94,21 +73,16 @@ class Director:
             for side in self._sides:
                 side.abandon()
             self._runner.cancel()
+            self._ended.set()
 
             flush_events(_FLUSH_TIMEOUT)
             logger.removeFilter(log_filter)
 
-    def stop(self) -> None:
-        """Make `run` end soon. Any thread may call this."""
-        self._is_stopped = True
-
     def _perform(self, action: _native.ExplorerAction) -> None:
         if action.kind == "setup":
-            self._sides = [Side(native) for native in self._explorer.new_participants()]
-            self._runner.call(self._callbacks.setup)
+            self._set_up()
         elif action.kind == "start":
-            work = self._callbacks.rival if action.side else self._callbacks.work
-            self._runner.start(action.side, self._sides[action.side], work)
+            self._start(action.side)
         elif action.kind == "resume":
             self._sides[action.side].resume()
         elif action.kind == "expire":
@@ -117,10 +91,40 @@ class Director:
             self._runner.reveal_loss(self._sides[0])
         elif action.kind == "wait":
             self._wait(action.seconds)
-        elif action.kind == "ask_if_blocked" and self._callbacks.is_blocked is not None:
-            self._explorer.answered(_to_answer(self._runner.call(self._callbacks.is_blocked)))
+        elif action.kind == "ask_if_blocked":
+            self._explorer.answered(self._is_blocked())
         elif action.kind == "check":
             self._check()
+
+    def _set_up(self) -> None:
+        participants = self._explorer.new_participants()
+        self._sides = [Side(native, self._use_fences, self._ended) for native in participants]
+        self._calls = Calls(self._database.before_fenced_call if self._database else None)
+
+        self._runner.call(self._callbacks.setup)
+        if self._database:
+            self._database.begin_schedule(self._sides)
+
+    def _start(self, index: int) -> None:
+        side = self._sides[index]
+        work = self._callbacks.rival if index else self._callbacks.work
+
+        def run(store: Store) -> object:
+            observing.set(functools.partial(self._calls.observe, side))
+            with self._database.running_side() if self._database else contextlib.nullcontext():
+                return work(store)
+
+        self._runner.start(index, side, run)
+
+    def _use_fences(self, names: list[bytes]) -> None:
+        if self._database:
+            self._database.use_fences(names)
+
+    def _is_blocked(self) -> bool:
+        is_blocked = self._callbacks.is_blocked
+        if is_blocked is not None and _to_answer(self._runner.call(is_blocked)):
+            return True
+        return self._calls.has_waiter() or bool(self._database and self._database.is_blocked())
 
     def _wait(self, limit: float) -> None:
         reported = self._explorer.reported()
@@ -157,7 +161,9 @@ class _WithoutPlannedLosses(logging.Filter):
 
     def filter(self, record: logging.LogRecord) -> bool:
         fields: dict[str, str] = getattr(record, "tenure", {})
-        return fields.get("cause") != "session_lost"
+        if fields.get("cause") == "session_lost":
+            return False
+        return current_side.get() is None or _LOSS_AFTER_COMMIT not in record.getMessage()
 
 
 def _to_answer(result: object) -> bool:

@@ -15,7 +15,7 @@ from typing import Any
 from .._process import request
 from .._store import Store
 from .._waiting import watch
-from .side import Side, current_side
+from .side import Side
 
 Work = Callable[[Store], object]
 
@@ -43,9 +43,13 @@ class Runner(ABC):
 
 
 class Threads(Runner):
-    """Each side keeps its thread for all schedules, and so its thread's database connections."""
+    """Each side keeps its thread for all schedules, and so its thread's database connections.
 
-    def __init__(self) -> None:
+    Each thread calls `on_end` last.
+    """
+
+    def __init__(self, on_end: Callable[[], None] | None) -> None:
+        self._on_end = on_end
         self._queues: list[queue.SimpleQueue[tuple[Side, Work] | None]] = []
         self._threads: list[threading.Thread] = []
 
@@ -53,7 +57,7 @@ class Threads(Runner):
         for name in "tenure-testing-A", "tenure-testing-B":
             self._queues.append(queue.SimpleQueue())
             thread = threading.Thread(
-                target=_serve, args=[self._queues[-1]], name=name, daemon=True
+                target=_serve, args=[self._queues[-1], self._on_end], name=name, daemon=True
             )
             thread.start()
             self._threads.append(thread)
@@ -75,13 +79,18 @@ class Threads(Runner):
         request(side.native.reveal_loss())
 
 
-def _serve(jobs: queue.SimpleQueue[tuple[Side, Work] | None]) -> None:
+def _serve(
+    jobs: queue.SimpleQueue[tuple[Side, Work] | None], on_end: Callable[[], None] | None
+) -> None:
     while (job := jobs.get()) is not None:
         copy_context().run(_run_on_thread, *job)
 
+    if on_end is not None:
+        on_end()
+
 
 def _run_on_thread(side: Side, work: Work) -> None:
-    current_side.set(side)
+    side.enter()
     try:
         value = _not_awaitable(work(side.store))
     except BaseException as error:  # noqa: BLE001 - `pytest.fail` raises no `Exception`
@@ -122,7 +131,7 @@ class Tasks(Runner):
 
 
 async def _run_as_task(side: Side, work: Work) -> None:
-    current_side.set(side)
+    side.enter()
     side.shared_thread = threading.get_ident()
     try:
         value = await _result_of(work, side.store)

@@ -13,13 +13,20 @@ from contextvars import ContextVar
 from typing import Optional
 
 from .. import _native
-from .._connection import Connection
+from .._connection import StandIn, find_stand_in
+from .._fenced.database import complete
 from .._process import request
 from .._store import Store
 from .outcome import Outcome, describe_error, describe_value, encodable, kind_of
+from .own_statement import being_sent
 
 # It is no address of a memory store, in which `lose` would look for the lock in vain.
 _ADDRESS = "exploration://"
+
+_WOULD_BLOCK = (
+    "checkpoint() would block both sides: use `await checkpoint_async()`, and an asynchronous "
+    "database client"
+)
 
 current_side: ContextVar[Side | None] = ContextVar("tenure_testing_side", default=None)
 
@@ -29,9 +36,21 @@ class Abandoned(BaseException):
 
 
 class Side:
-    def __init__(self, native: _native.Participant) -> None:
+    """`on_grants` gets the names that the side holds, before it can use a new one."""
+
+    def __init__(
+        self,
+        native: _native.Participant,
+        on_grants: Callable[[list[bytes]], None],
+        exploration_ended: threading.Event,
+    ) -> None:
         self.native = native
-        self.store = Store(Connection(_ADDRESS, request(native.connect())))
+        self._connection = StandIn(
+            _ADDRESS, request(native.connect()), lambda: on_grants(native.held_names())
+        )
+        self.store = Store(self._connection)
+        self.has_started = False
+        self.has_ended = False
         self.outcome: Outcome | None = None
         self.unexpected_error: BaseException | None = None
         # The thread of the event loop that both sides share, if they are tasks.
@@ -40,16 +59,25 @@ class Side:
         self._lock = threading.Lock()
         # The function that resumes each waiting checkpoint, oldest first.
         self._waiters: deque[Callable[[], None]] = deque()
-        self._has_ended = False
+        self._exploration_ended = exploration_ended
         self._is_abandoned = False
 
-    def reach(self, label: str, resume: Callable[[], None]) -> bool:
-        """Return whether the caller may go on at once. Otherwise it waits until `resume`."""
-        with self._lock:
-            may_pass = self.native.reach(label)
-            if not may_pass:
-                self._waiters.append(resume)
-        return may_pass
+    def enter(self) -> None:
+        """Make the calling thread or task this side."""
+        self.has_started = True
+        current_side.set(self)
+        find_stand_in.set(self._stand_in)
+
+    async def pass_point(self, label: str, *, is_own: bool, is_async: bool) -> None:
+        """Wait until the side may pass a point. This suspends only if `is_async`.
+
+        A point `is_own` if it is at one of Tenure's statements.
+        """
+        if is_async:
+            await self._wait_in_task(encodable(label), is_own)
+        else:
+            self._wait_on_thread(encodable(label), is_own)
+        self.raise_if_abandoned()
 
     def resume(self) -> None:
         with self._lock:
@@ -74,12 +102,43 @@ class Side:
 
     def abandon(self) -> None:
         """Free the side's locks, and have its next checkpoint raise, unless it has ended."""
-        self._is_abandoned = not self._has_ended
+        self._is_abandoned = not self.has_ended
         self._end(None, "")
+
+    def _stand_in(self) -> StandIn | None:
+        """A thread or task that the side has left behind gets the real stores back in the end."""
+        is_released = self._exploration_ended.is_set() and not self._is_abandoned
+        return None if is_released else self._connection
+
+    def _wait_on_thread(self, label: str, is_own: bool) -> None:
+        if self.shared_thread == threading.get_ident():
+            raise RuntimeError(_WOULD_BLOCK)
+
+        resumed = threading.Event()
+        if not self._reach(label, is_own, resumed.set):
+            resumed.wait()
+
+    async def _wait_in_task(self, label: str, is_own: bool) -> None:
+        loop, resumed = asyncio.get_running_loop(), asyncio.Event()
+
+        def resume() -> None:
+            with contextlib.suppress(RuntimeError):  # The loop is closed, so nothing waits.
+                loop.call_soon_threadsafe(resumed.set)
+
+        if not self._reach(label, is_own, resume):
+            await resumed.wait()
+
+    def _reach(self, label: str, is_own: bool, resume: Callable[[], None]) -> bool:
+        """Return whether the caller may go on at once. Otherwise it waits until `resume`."""
+        with self._lock:
+            may_pass = self.native.reach(label, is_own)
+            if not may_pass:
+                self._waiters.append(resume)
+        return may_pass
 
     def _end(self, kind: str | None, text: str) -> None:
         with self._lock:
-            self._has_ended = True
+            self.has_ended = True
             self.native.end(kind, text)
             while self._waiters:
                 self._waiters.popleft()()
@@ -92,38 +151,24 @@ def checkpoint(label: Optional[str] = None) -> None:
     Outside of an exploration this does nothing, and so it does in a thread that the function has
     started without its context.
     """
-    side = current_side.get()
-    if side is None:
-        return
-    if side.shared_thread == threading.get_ident():
-        raise RuntimeError("checkpoint() would block both sides: use `await checkpoint_async()`")
-
-    resumed = threading.Event()
-    if not side.reach(_label_or_caller(label), resumed.set):
-        resumed.wait()
-    side.raise_if_abandoned()
+    if (side := current_side.get()) is not None:
+        text, is_own = _to_point(label)
+        complete(side.pass_point(text, is_own=is_own, is_async=False))
 
 
 async def checkpoint_async(label: Optional[str] = None) -> None:
     """Like `checkpoint`, for asyncio."""
-    side = current_side.get()
-    if side is None:
-        return
-
-    loop, resumed = asyncio.get_running_loop(), asyncio.Event()
-
-    def resume() -> None:
-        with contextlib.suppress(RuntimeError):  # The loop is closed, so nothing waits.
-            loop.call_soon_threadsafe(resumed.set)
-
-    if not side.reach(_label_or_caller(label), resume):
-        await resumed.wait()
-    side.raise_if_abandoned()
+    if (side := current_side.get()) is not None:
+        text, is_own = _to_point(label)
+        await side.pass_point(text, is_own=is_own, is_async=True)
 
 
-def _label_or_caller(label: str | None) -> str:
-    if label is not None:
-        return encodable(str(label))
+def _to_point(label: str | None) -> tuple[str, bool]:
+    """Return a checkpoint's label, and whether a hook has put Tenure's own SQL into it."""
+    if label is None:
+        caller = sys._getframe(2)
+        return f"{os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno}", False
 
-    caller = sys._getframe(2)
-    return encodable(f"{os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno}")
+    statement = being_sent.get()
+    described = None if statement is None else statement.replace_in(str(label))
+    return (str(label), False) if described is None else (described, True)

@@ -1,0 +1,17 @@
+// The statement of a fenced call that is being sent, which a timeline names instead of its SQL.
+import { AsyncLocalStorage } from "node:async_hooks";
+
+/** @internal */
+export interface OwnStatement {
+  /** Returns a checkpoint's `label` with a description instead of the SQL, or `undefined` if it has no SQL. */
+  relabel(label: string): string | undefined;
+}
+
+/** @internal */
+export const beingSent = new AsyncLocalStorage<OwnStatement | undefined>();
+
+/** Returns the part of `label` before a statement that begins with `word`, if it has one. @internal */
+export function textBefore(word: string, label: string): string | undefined {
+  const start = label.search(new RegExp(`\\b${word}\\b`, "i"));
+  return start < 0 ? undefined : label.slice(0, start);
+}
