@@ -5,9 +5,10 @@ import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } fro
 import { wasm } from "../module.js";
 import { run } from "../stores/converse.js";
 import type { CommitState } from "./caller.js";
-import { type Client, sqlStateOf } from "./clients.js";
+import type { Client } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
 import { AfterCommitError, RolledBackError } from "./endings.js";
+import { sqlStateOf } from "./sqlstate.js";
 
 /** The outcomes that are no failure. @internal */
 export type Continuation = Extract<FencedOutcome, { kind: "commit" | "commitAndContinue" | "rollBackAndContinue" }>;
