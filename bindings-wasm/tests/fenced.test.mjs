@@ -12,8 +12,9 @@ import { Election } from "tenure/election";
 
 import { quiet } from "./behaviour/helpers.mjs";
 import { bundle, examples } from "./downloads.mjs";
-import { counter, admin, describeFenced, never, otherUrl, url } from "./fenced/cases.mjs";
+import { describeFenced } from "./fenced/cases.mjs";
 import { CLIENTS, poolOf } from "./fenced/clients.mjs";
+import { admin, counter, never, otherUrl, url } from "./fenced/database.mjs";
 import { blocksOf, evaluate } from "./fenced/guide.mjs";
 
 const limit = { timeout: 120_000 };

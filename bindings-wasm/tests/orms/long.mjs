@@ -14,8 +14,9 @@ import { LockManager, postgres } from "tenure";
 import { DataSource } from "typeorm";
 
 import { quiet, until } from "../behaviour/helpers.mjs";
-import { admin, describeFenced, otherUrl, url } from "../fenced/cases.mjs";
+import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
+import { admin, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
 
 const limit = { timeout: 300_000 };

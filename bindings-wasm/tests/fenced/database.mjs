@@ -1,0 +1,59 @@
+// Starts the PostgreSQL server of the fenced tests, and creates their tables.
+import assert from "node:assert/strict";
+
+import pg from "pg";
+import { LockManager, memory, postgres } from "tenure";
+
+import { startPgbouncer, startPostgres } from "../servers.mjs";
+
+const SCHEMA = `
+  CREATE TABLE counters (name text PRIMARY KEY, total integer NOT NULL);
+  CREATE TABLE at_commit (statement text);
+  CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE NEW.statement; RETURN NULL; END $$;
+  CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON at_commit INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION at_commit()`;
+
+const server = await startPostgres();
+export const { port, url } = server;
+export const otherUrl = url.replace(/postgres$/, "other");
+export const pooledUrl = await startPgbouncer(server.port);
+
+/** Runs a statement on a connection of its own, and resolves to its first value. */
+export async function admin(text, address = url) {
+  const client = new pg.Client(address);
+  await client.connect();
+  try {
+    return Object.values((await client.query(text)).rows?.[0] ?? {})[0];
+  } finally {
+    await client.end();
+  }
+}
+
+await admin("CREATE DATABASE other");
+for (const address of [url, otherUrl]) {
+  const pool = new pg.Pool({ connectionString: address });
+  await postgres(pool).init();
+  await pool.query(SCHEMA);
+  await pool.end();
+}
+
+export const never = () => assert.fail("the block has run");
+
+let counters = 0;
+
+/** Creates a counter, and functions for the leases of the lock of the same name. */
+export async function counter(t) {
+  const name = `counter ${counters++}`;
+  await admin(`INSERT INTO counters VALUES ('${name}', 0)`);
+
+  /** Resolves to a held lease with this token, in a store of its own. */
+  const holder = async (token, ttl = 600_000) => {
+    const locks = new LockManager(memory(), { ttl });
+    t.after(() => locks.close());
+    for (let earlier = 1; earlier < token; earlier++) await locks.request(name, () => {});
+    return locks.acquire(name);
+  };
+  return { name, holder, total: () => admin(`SELECT total FROM counters WHERE name = '${name}'`) };
+}
+
+export const hasWaiter = () => admin("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
