@@ -2,7 +2,7 @@ import { clock } from "./clock.js";
 import type { Instant } from "./vocabulary.js";
 
 /** The longest delay that `setTimeout` takes, in ms. */
-const MAX_TIMEOUT = 2 ** 31 - 1;
+export const MAX_TIMEOUT = 2 ** 31 - 1;
 
 /** Timers stop while the host is suspended, but leases do not. So the clock is checked this often, in µs. */
 const MAX_SLEEP = 1_000_000;

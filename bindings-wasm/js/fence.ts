@@ -20,11 +20,12 @@ export class StaleTokenError extends Error {
   }
 }
 
-/** Returns the error of a fence in a store, which also names the cause that is not another holder. @internal */
+/** Returns the error of a fence in a store, which also names the causes that are not another holder. @internal */
 export function staleToken(offered: Token, highest: Token): StaleTokenError {
   const advice =
-    "; either a newer holder has the lock, or its store lost data and its tokens went back: in that case, raise the " +
-    `store's token counter above ${highest}, and on Redis add ?tokens=clock to the address`;
+    "; either a newer holder has the lock, or two lock stores share this fence, or the store lost data and its " +
+    `tokens went back: in that case, raise the store's token counter above ${highest}, and on Redis add ` +
+    "?tokens=clock to the address";
   return new StaleTokenError(offered, highest, advice);
 }
 

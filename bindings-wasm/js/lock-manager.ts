@@ -52,9 +52,6 @@ type Option<Options, Name> = Name extends keyof Options ? Options[Name] : undefi
 type IfAny<Options, Names, Lease> = [Option<Options, Names>] extends [undefined] ? never : Lease;
 type OrTurn<Options, Lease> = IfAny<Options, "oncePer" | "atLeast" | "period", Turn<Lease> | null>;
 type ByMode<Given> = Given extends "shared" ? ReadLease : HeldLease;
-/** Refuses the options that `Allowed` lacks, which a type parameter would accept. */
-type Known<Options, Allowed> = { [Name in Exclude<keyof Options, keyof Allowed>]: never };
-type Writer<Options> = Options extends { limit: number } ? Permit : HeldLease | IfAny<Options, "limit", Permit>;
 /** Accepts only options that may ask for more than `LockOptions` can. */
 type MayExtend<Options> = [keyof Options & (keyof ModeOptions | keyof PeriodOptions | "atMost")] extends [never]
   ? never
@@ -189,11 +186,23 @@ export class LockManager implements AsyncDisposable {
     database: Database,
     block: FencedLockBlock<Database, MultiLease, T>,
   ): Promise<T>;
-  fenced<Database extends object, T, const Options extends FencedLockOptions = {}>(
+  fenced<Database extends object, T>(
     name: string,
     database: Database,
-    options: Options & Known<Options, FencedLockOptions>,
-    block: FencedLockBlock<Database, Writer<Options>, T>,
+    options: FencedLockOptions & { limit?: undefined },
+    block: FencedLockBlock<Database, HeldLease, T>,
+  ): Promise<T>;
+  fenced<Database extends object, T>(
+    name: string,
+    database: Database,
+    options: FencedLockOptions & { limit: number },
+    block: FencedLockBlock<Database, Permit, T>,
+  ): Promise<T>;
+  fenced<Database extends object, T>(
+    name: string,
+    database: Database,
+    options: FencedLockOptions,
+    block: FencedLockBlock<Database, HeldLease | Permit, T>,
   ): Promise<T>;
   fenced<Database extends object, T>(
     names: Members & object,

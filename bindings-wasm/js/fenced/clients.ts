@@ -1,8 +1,10 @@
 // Recognises the user's database client, and gives each kind the same two operations.
+import { MAX_TIMEOUT } from "../alarm.js";
+import { clock } from "../clock.js";
 import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
-import { notingCommit } from "./endings.js";
+import { RolledBackError, notingCommit } from "./endings.js";
 import {
   type PgClient,
   alreadyOpen,
@@ -14,6 +16,7 @@ import {
   refuseOpenTransaction,
 } from "./pg.js";
 import type { FencedOptions } from "./types.js";
+import { refuseUnsupported } from "./unsupported.js";
 
 /** @internal */
 export interface Client {
@@ -40,6 +43,8 @@ export function clientOf(database: any, options: FencedOptions): Client {
   const has = (method: string) => typeof database?.[method] === "function";
 
   if (has("runTransaction") && has("runQuery")) return custom(database, options);
+
+  refuseUnsupported(database);
   if (has("$queryRawUnsafe")) return prisma(database, options);
   if (isPostgresJs(database)) return postgresJs(database, options);
   if (has("selectFrom") && has("executeQuery")) return kysely(database, options);
@@ -53,8 +58,9 @@ export function clientOf(database: any, options: FencedOptions): Client {
   }
 
   throw new TypeError(
-    "fenced() takes a Pool or Client of pg, the `sql` of postgres.js, a client of Prisma, Drizzle, Knex or Kysely, " +
-      "or for any other client { runTransaction(work), runQuery(transaction, text, values) }",
+    "fenced() works on PostgreSQL only, and takes a Pool or Client of pg, the `sql` of postgres.js, a client of " +
+      "Prisma, Drizzle, Knex or Kysely, or for any other client { runTransaction(work), runQuery(transaction, text, " +
+      "values) }",
   );
 }
 
@@ -132,11 +138,33 @@ function prisma(client: any, options: FencedOptions): Client {
   if (!client.$connect) throw alreadyOpen();
 
   const settings = settingsOf(options);
+  const hasDriverAdapter = Boolean(client._engineConfig?.adapter);
   return {
     pool: client,
-    transaction: (work) => client.$transaction(work, settings),
+    transaction: (work) =>
+      hasDriverAdapter ? withLateTimeout(client, work, settings) : client.$transaction(work, settings),
     query: (transaction, text, values) => transaction.$queryRawUnsafe(text, ...values),
   };
+}
+
+/**
+ * Runs a transaction of Prisma, and applies the call's `timeout` only once `work` has ended.
+ *
+ * Prisma's own timer rolls back between any two statements. With a driver adapter, the remaining statements of an
+ * operation, such as a nested write, then run on the same connection and commit without the fence.
+ */
+function withLateTimeout(
+  client: any,
+  work: (transaction: any) => Promise<void>,
+  settings: Record<string, unknown> | undefined,
+): PromiseLike<unknown> {
+  const timeout = Number(settings?.timeout ?? Infinity);
+  const timedWork = async (transaction: any) => {
+    const began = clock.now();
+    await work(transaction);
+    if (clock.now() - began > timeout * 1_000) throw new RolledBackError(`it outlasted its timeout of ${timeout} ms`);
+  };
+  return client.$transaction(timedWork, { ...settings, timeout: MAX_TIMEOUT });
 }
 
 function drizzle(db: any, options: FencedOptions): Client {

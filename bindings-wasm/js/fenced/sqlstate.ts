@@ -6,6 +6,12 @@ const WRAPPERS = ["cause", "meta", "driverAdapterError", "driverError", "parent"
 /** How many wrappers there can be around a driver's error. */
 const MAX_WRAPPERS = 4;
 
+/** A trigger can raise any code of this form. */
+const ANY_STATE = /^[\dA-Z]{5}$/;
+
+/** For an error that may be the client's or the socket's own, whose codes include `P2028` and `EPIPE`. */
+const KNOWN_CLASSES = /^(\d[\dA-Z]|P0|XX|TN)[\dP][\dA-Z]{2}$/;
+
 /** Returns the SQLSTATE in a client's error, or an empty string if the server sent none. @internal */
 export function sqlStateOf(error: unknown, depth = 0): string {
   if (Object(error) !== error || depth > MAX_WRAPPERS) return "";
@@ -20,5 +26,6 @@ export function sqlStateOf(error: unknown, depth = 0): string {
   // Prisma's code for a serialization failure or a deadlock.
   if (fields.code === "P2034") return "40001";
   const code = `${fields.originalCode ?? fields.code}`;
-  return /^(\d[\dA-Z]|P0|XX|TN)[\dP][\dA-Z]{2}$/.test(code) ? code : "";
+  const isFromServer = fields.severity !== undefined || fields.originalCode !== undefined;
+  return (isFromServer ? ANY_STATE : KNOWN_CLASSES).test(code) ? code : "";
 }
