@@ -6,6 +6,10 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 import { drizzle } from "drizzle-orm/node-postgres";
+import { drizzle as drizzleOnMysql } from "drizzle-orm/mysql-proxy";
+import { drizzle as drizzleOnSqlite } from "drizzle-orm/sqlite-proxy";
+import knex from "knex";
+import { Kysely, MysqlDialect, SqliteDialect } from "kysely";
 import pg from "pg";
 import { LockManager, memory, postgres } from "tenure";
 import { Election } from "tenure/election";
@@ -13,18 +17,14 @@ import { Election } from "tenure/election";
 import { quiet } from "./behaviour/helpers.mjs";
 import { bundle, examples } from "./downloads.mjs";
 import { describeFenced } from "./fenced/cases.mjs";
-import { CLIENTS, poolOf } from "./fenced/clients.mjs";
+import { CLIENTS, openClient, poolOf } from "./fenced/clients.mjs";
 import { admin, counter, never, otherUrl, url } from "./fenced/database.mjs";
 import { blocksOf, evaluate } from "./fenced/guide.mjs";
 
 const limit = { timeout: 120_000 };
 const installed = (name, address) => admin(`SELECT token FROM tenure_v1_fence WHERE name = '${name}'`, address);
 
-function open(t, kind = "pg", address = url) {
-  const client = CLIENTS[kind](address, 3);
-  t.after(() => client.close());
-  return client.db;
-}
+const open = (t, kind = "pg", address = url) => openClient(t, kind, address).db;
 
 async function connect(t) {
   const client = new pg.Client(url);
@@ -43,7 +43,7 @@ const functionsOf = (client, begin, end, undo = "ROLLBACK") => ({
   runQuery: (transaction, text, values) => transaction.query(text, values),
 });
 
-for (const [title, openClient] of Object.entries(CLIENTS)) describeFenced(title, openClient);
+for (const [title, connectTo] of Object.entries(CLIENTS)) describeFenced(title, connectTo);
 
 test("each kind of lease chooses its fences", limit, async (t) => {
   const pool = open(t);
@@ -184,16 +184,40 @@ test("bad arguments name their cause", limit, async (t) => {
   await assert.rejects(lease.fenced(bare, never), { kind: "not_initialised", code: "42P01", message: /store init/ });
 });
 
+test("a client of another database, or Neon's HTTP function, is told what to pass", limit, async (t) => {
+  const lease = await (await counter(t)).holder(1);
+  const refused = (db, message) => assert.rejects(lease.fenced(db, never), { name: "TypeError", message });
+
+  for (const db of [
+    drizzleOnMysql(never),
+    drizzleOnSqlite(never),
+    knex({ client: "mysql2" }),
+    knex({ client: "better-sqlite3", useNullAsDefault: true }),
+    new Kysely({ dialect: new MysqlDialect({ pool: never }) }),
+    new Kysely({ dialect: new SqliteDialect({ database: never }) }),
+  ]) {
+    await refused(db, /PostgreSQL only, and this client is for another database/);
+  }
+
+  // These are the members of what `neon(url)` returns.
+  const neon = Object.assign(() => never(), { query: never, unsafe: never, transaction: never });
+  await refused(neon, /pass Neon's Pool/);
+  await refused(Object.assign(drizzle(open(t)), { $client: neon }), /pass Neon's Pool/);
+});
+
 test("a bundle of another store has the call only with tenure/postgres", limit, async (t) => {
   const [pool, program] = [open(t), 'export { LockManager, memory } from "tenure/memory";'];
   const fencedIn = async (text) => {
     const { files } = await bundle(text, "page");
     const entry = await import(`data:text/javascript;base64,${Buffer.from(files[0].contents).toString("base64")}`);
-    return new entry.LockManager(entry.memory()).request("bundled", (lease) => lease.fenced(pool, () => "committed"));
+    const locks = new entry.LockManager(entry.memory());
+    const ofLease = locks.request("bundled", (lease) => lease.fenced(pool, () => "committed"));
+    const ofManager = locks.fenced("bundled", pool, () => "committed");
+    return Promise.all([ofLease, ofManager].map((call) => call.catch(String)));
   };
 
-  await assert.rejects(fencedIn(program), /import "tenure\/postgres"/);
-  assert.equal(await fencedIn(`import "tenure/postgres"; ${program}`), "committed");
+  for (const told of await fencedIn(program)) assert.match(told, /TypeError.*import "tenure\/postgres"/);
+  assert.deepEqual(await fencedIn(`import "tenure/postgres"; ${program}`), ["committed", "committed"]);
 });
 
 test("a wrapped client that answers an UPDATE with [rows, count] renews its leases", limit, async (t) => {

@@ -1,12 +1,13 @@
-// One table of cases for `lease.fenced`, which runs on every client.
+// One table of cases for `fenced`, which runs on every client.
 import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { describe, test } from "node:test";
 
-import { LockManager, memory, postgres } from "tenure";
+import { LockManager, fenced, memory, postgres } from "tenure";
 
 import { deferred, quiet, until } from "../behaviour/helpers.mjs";
-import { counter, hasWaiter, never, pooledUrl, url } from "./database.mjs";
+import { counter, hasWaiter, never, pooledUrl, standIn, url } from "./database.mjs";
+import { OUTCOMES, lostBeforeConnection, sixteenLongBlocks } from "./outcomes.mjs";
 
 const limit = { timeout: 120_000 };
 const SHORT = 200;
@@ -17,6 +18,7 @@ const SHORT = 200;
  * - `db` is what the application passes to `fenced`, and `lockClient` what it passes to `postgres`, if anything.
  * - `sql(transaction, text)` resolves to rows, and `savepoint(transaction, work)` runs `work` in a savepoint.
  * - `inTransaction(work)` passes `work` what stands for `db` inside a plain transaction, and that transaction.
+ * - `within(transaction)` returns what stands for `db` inside it, unless that is the transaction itself.
  * - `isolation(level)` returns the option `transaction`, and `close()` ends the pool.
  */
 export function describeFenced(title, open) {
@@ -29,6 +31,9 @@ export function describeFenced(title, open) {
 
   describe(title, () => {
     for (const [name, body] of Object.entries(CASES)) each(name, body);
+    for (const [name, body] of Object.entries(OUTCOMES)) each(name, body, standIn.url);
+    each("after a loss, a connection that arrives late does not run the block", lostBeforeConnection, url, 1);
+    each("of sixteen blocks that outlast the TTL, those that start commit", sixteenLongBlocks, url, 4);
     each("a nested call on a pool of one connection fails", nestedOnFullPool, url, 1);
     each("behind PgBouncer, a successor waits for a holder that is paused inside", pausedInside, pooledUrl);
     each("behind PgBouncer, sixty calls leave the pool free", sixtyCalls, pooledUrl);
@@ -117,7 +122,7 @@ const CASES = {
     assert.equal(await newest.fenced(db, increment), 2);
 
     for (const old of [late, between]) {
-      const stale = { name: "StaleTokenError", offered: old.token, highest: 3n, message: /tokens went back/ };
+      const stale = { name: "StaleTokenError", offered: old.token, highest: 3n, message: /two lock stores.*went back/ };
       await assert.rejects(old.fenced(db, never), stale);
     }
     assert.equal(await total(), 2);
@@ -171,6 +176,24 @@ const CASES = {
       await assert.rejects(lease.fenced(inner, never), { name: "TypeError", message: /already open/ });
     });
     assert.equal(await total(), 2);
+  },
+
+  async "a second lease in one transaction is told to use a multi-lock"({ client, db, holder }, t) {
+    const other = await (await counter(t)).holder(1);
+    const advice = (error) => error instanceof TypeError && /multi-lock/.test(error) && !/pool/.test(error);
+
+    await (
+      await holder(1)
+    ).fenced(db, async (transaction) => {
+      await assert.rejects(other.fenced(client.within?.(transaction) ?? transaction, never), advice);
+    });
+  },
+
+  async "a received token is installed and checked"({ db, name, holder, increment, total }) {
+    assert.equal(await fenced(name, 2n, db, increment), 1);
+    await assert.rejects(fenced(name, 1n, db, never), { name: "StaleTokenError", offered: 1n, highest: 2n });
+    await assert.rejects((await holder(1)).fenced(db, never), { name: "StaleTokenError" });
+    assert.deepEqual([await fenced(name, 2n, db, increment), await total()], [2, 2]);
   },
 
   async "an exception rolls back, and the token stays installed"({ db, holder, increment, total }) {
@@ -282,9 +305,14 @@ const CASES = {
       lease.fenced(db, { idleTimeout: 600_000 }, (transaction) =>
         client.sql(transaction, `INSERT INTO at_commit VALUES ('${statement}')`),
       );
+    const raising = (state) => `DO $x$ BEGIN RAISE SQLSTATE ''${state}''; END $x$`;
 
-    for (const refused of ["SELECT 1 / 0", "DO $x$ BEGIN RAISE serialization_failure; END $x$"]) {
-      await assert.rejects(commitWith(refused), (error) => error.name !== "CommitUnknownError");
+    // The last three are a trigger's own.
+    for (const refused of ["SELECT 1 / 0", ...["40001", "23505", "P0001", "AB123", "U0001"].map(raising)]) {
+      await assert.rejects(commitWith(refused), (error) => error.name !== "CommitUnknownError", refused);
+    }
+    for (const state of ["53100", "53300", "58030", "XX000"]) {
+      await assert.rejects(commitWith(raising(state)), { name: "CommitUnknownError" }, state);
     }
     const disconnect = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
     await assert.rejects(commitWith(disconnect), { name: "CommitUnknownError" });

@@ -106,3 +106,10 @@ export const CLIENTS = {
   Knex: openKnex,
   Kysely: openKysely,
 };
+
+/** Opens one of the `CLIENTS` until the test `t` ends. */
+export function openClient(t, kind, address) {
+  const client = CLIENTS[kind](address, 3);
+  t.after(() => client.close());
+  return client;
+}

@@ -1,10 +1,16 @@
 // Starts the PostgreSQL server of the fenced tests, and creates their tables.
 import assert from "node:assert/strict";
+import { after } from "node:test";
 
 import pg from "pg";
 import { LockManager, memory, postgres } from "tenure";
 
 import { startPgbouncer, startPostgres } from "../servers.mjs";
+import { startStandIn } from "./stand-in.mjs";
+
+/** A TTL and a time limit, in ms, that pass only if a test skips them. */
+export const TTL = 3_600_000;
+export const AT_MOST = 600_000;
 
 const SCHEMA = `
   CREATE TABLE counters (name text PRIMARY KEY, total integer NOT NULL);
@@ -14,7 +20,7 @@ const SCHEMA = `
     FOR EACH ROW EXECUTE FUNCTION at_commit()`;
 
 const server = await startPostgres();
-export const { port, url } = server;
+export const { url } = server;
 export const otherUrl = url.replace(/postgres$/, "other");
 export const pooledUrl = await startPgbouncer(server.port);
 
@@ -57,3 +63,20 @@ export async function counter(t) {
 }
 
 export const hasWaiter = () => admin("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
+
+export const standIn = await startStandIn(server.port);
+after(() => standIn.stop());
+
+/** Returns a manager that is closed with the test `t`, and the warnings that it has given. */
+export function managerOf(t, store = memory()) {
+  const warnings = [];
+  const locks = new LockManager(store, { ttl: TTL, onWarning: (message) => warnings.push(message) });
+  t.after(() => locks.close());
+  return { locks, store, warnings };
+}
+
+/** Resolves to whether `promise` is still pending after a round trip to the server. */
+export function isPending(promise) {
+  const settled = () => false;
+  return Promise.race([promise.then(settled, settled), admin("SELECT true")]);
+}

@@ -16,8 +16,9 @@ import { DataSource } from "typeorm";
 import { quiet, until } from "../behaviour/helpers.mjs";
 import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
-import { admin, otherUrl, url } from "../fenced/database.mjs";
+import { admin, counter, managerOf, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
+import { skipper } from "../skip-time.mjs";
 
 const limit = { timeout: 300_000 };
 
@@ -41,9 +42,9 @@ const { forTypeOrm, forSequelize } = evaluate(functions, ["forTypeOrm", "forSequ
 
 const openTypeOrm = (address, poolSize) => new DataSource({ type: "postgres", url: address, poolSize }).initialize();
 
-describeFenced("Prisma", (address, size) => {
+function openPrisma(address, size, timeout = 60_000) {
   const pool = new PrismaPool({ connectionString: address, max: size }).on("error", () => {});
-  const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: { maxWait: 60_000 } });
+  const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: { maxWait: 60_000, timeout } });
   const sql = (transaction, text) => transaction.$queryRawUnsafe(text);
   return {
     db: prisma,
@@ -54,7 +55,9 @@ describeFenced("Prisma", (address, size) => {
     isolation: (level) => ({ isolationLevel: level.replaceAll(/(?:^| )(.)/g, (_, first) => first.toUpperCase()) }),
     close: () => prisma.$disconnect().then(() => pool.end()),
   };
-});
+}
+
+describeFenced("Prisma", openPrisma);
 
 describeFenced("TypeORM", async (address, size) => {
   const dataSource = await openTypeOrm(address, size);
@@ -64,6 +67,7 @@ describeFenced("TypeORM", async (address, size) => {
     sql: (manager, text) => manager.query(text),
     savepoint: (manager, work) => manager.transaction(work),
     inTransaction: (work) => dataSource.transaction((manager) => work(forTypeOrm(manager), manager)),
+    within: forTypeOrm,
     isolation: (level) => level.toUpperCase(),
     close: () => dataSource.destroy(),
   };
@@ -80,9 +84,45 @@ describeFenced("Sequelize", (address, max) => {
     sql: (transaction, text) => sequelize.query(text, { transaction, type: "SELECT" }),
     savepoint: (transaction, work) => sequelize.transaction({ transaction }, work),
     inTransaction: (work) => sequelize.transaction((transaction) => work(nestedIn(transaction), transaction)),
+    within: nestedIn,
     isolation: (level) => ({ isolationLevel: level.toUpperCase() }),
     close: () => sequelize.close(),
   };
+});
+
+test("Prisma's timeouts do not roll back under a running block", limit, async (t) => {
+  const [{ db, sql, close }, { name, total }, { locks }] = [openPrisma(url, 2, 1), await counter(t), managerOf(t)];
+  t.after(close);
+  const longBlock = t.mock.fn(async (transaction) => {
+    await sql(transaction, "SELECT pg_sleep(0.1)::text");
+    return transaction.counters.update({ where: { name }, data: { total: { increment: 1 } } });
+  });
+
+  for (const client of [db, db.$extends({})]) await locks.fenced(name, client, longBlock);
+  assert.equal(await total(), 2);
+
+  const skip = skipper(t);
+  const overlong = locks.fenced(name, db, { transaction: { timeout: 60_000 } }, (transaction) => {
+    skip(61_000);
+    return longBlock(transaction);
+  });
+  await assert.rejects(overlong, { name: "Error", message: /rolled back, because it outlasted its timeout/ });
+  assert.deepEqual([longBlock.mock.callCount(), await total()], [3, 2]);
+});
+
+test("the error of an after-commit hook is passed on, and the commit is counted", limit, async (t) => {
+  const sequelize = new Sequelize(url, { logging: false });
+  t.after(() => sequelize.close());
+  const { name, holder, total } = await counter(t);
+  const [lease, own] = [await holder(1), new Error("the hook's own")];
+
+  const call = lease.fenced(forSequelize(sequelize), async (transaction) => {
+    transaction.afterCommit(() => Promise.reject(own));
+    await sequelize.query(`UPDATE counters SET total = 1 WHERE name = '${name}'`, { transaction });
+  });
+  await assert.rejects(call, (error) => error === own);
+  await lease.release();
+  assert.throws(() => lease.check(), { committed: await total(), commitUnknown: false });
 });
 
 test("a wrapped TypeORM client renews its leases", limit, async (t) => {

@@ -1,6 +1,6 @@
 // What a type checker must infer for the block of `fenced`. It never runs.
 import type { PrismaClient } from "@prisma/client";
-import type { HeldLease, TransactionFunctions } from "tenure";
+import type { HeldLease, LockManager, TransactionFunctions } from "tenure";
 import type { DataSource, EntityManager } from "typeorm";
 
 export async function onPrisma(lease: HeldLease, prisma: PrismaClient): Promise<number> {
@@ -9,6 +9,10 @@ export async function onPrisma(lease: HeldLease, prisma: PrismaClient): Promise<
 
   const options = { transaction: { timeout: 60_000 } };
   return lease.fenced(prisma, options, async (transaction) => (await transaction.counters.findFirstOrThrow()).total);
+}
+
+export function withLock(locks: LockManager, prisma: PrismaClient): Promise<number> {
+  return locks.fenced("a", prisma, { ttl: 10_000 }, (transaction) => transaction.counters.count());
 }
 
 export function onTypeOrm(lease: HeldLease, dataSource: DataSource): Promise<number> {

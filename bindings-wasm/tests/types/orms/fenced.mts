@@ -5,7 +5,16 @@ import type { Knex } from "knex";
 import type { Kysely, Transaction } from "kysely";
 import type pg from "pg";
 import type { Sql, TransactionSql } from "postgres";
-import type { HeldLease, MultiLease } from "tenure";
+import {
+  type FencedLockOptions,
+  type HeldLease,
+  type LeaseLostError,
+  type LockManager,
+  type MultiLease,
+  type Permit,
+  fenced,
+} from "tenure";
+import type { Ticket } from "tenure/ticket";
 
 interface Tables {
   accounts: { balance: number };
@@ -38,4 +47,33 @@ export async function onOrms(
 
   await leases.fenced(knex, (transaction) => is<Knex.Transaction>()(transaction));
   await leases.fenced(kysely, (transaction) => is<Transaction<Tables>>()(transaction));
+}
+
+export async function withLocks(locks: LockManager, pool: pg.Pool, options: FencedLockOptions): Promise<void> {
+  await locks.fenced("a", pool, (transaction) => is<pg.PoolClient>()(transaction));
+  is<bigint>()(await locks.fenced("a", pool, async (_, lease) => lease.token));
+
+  await locks.fenced("a", pool, (_, lease) => is<HeldLease>()(lease));
+  await locks.fenced("a", pool, { ifAvailable: true, atMost: 9, timeout: 1 }, (_, lease) => is<HeldLease>()(lease));
+  await locks.fenced("a", pool, { onError: (error) => is<Error>()(error) }, (_, lease) => is<HeldLease>()(lease));
+  await locks.fenced("a", pool, { limit: 2 }, (_, lease) => is<Permit>()(lease));
+  await locks.fenced("a", pool, options, (_, lease) => is<HeldLease | Permit>()(lease));
+  await locks.fenced(["a", { name: "b", limit: 2 }], pool, (_, lease) => is<MultiLease>()(lease));
+  await locks.fenced(new Set(["a"]), pool, { ttl: 10_000 }, (_, lease) => is<MultiLease>()(lease));
+
+  // @ts-expect-error: a period's record could fail after the commit.
+  await locks.fenced("a", pool, { ttl: 10_000, oncePer: 1_000 }, () => {});
+  // @ts-expect-error: a reader has no token for writes.
+  await locks.fenced("a", pool, { mode: "shared" }, () => {});
+  // @ts-expect-error: a limit belongs to one name.
+  await locks.fenced(["a"], pool, { limit: 2 }, () => {});
+}
+
+export async function withToken({ name, token }: Ticket, knex: Knex, lost: LeaseLostError): Promise<void> {
+  await fenced(name, token, knex, (transaction) => is<Knex.Transaction>()(transaction));
+  is<number>()(await fenced(name, token, knex, { timeout: 1_000 }, async () => lost.committed));
+  is<boolean>()(lost.commitUnknown);
+
+  // @ts-expect-error: a token is a bigint.
+  await fenced(name, 1, knex, () => {});
 }
