@@ -6,7 +6,7 @@ import { entropy, toHex } from "./entropy.js";
 import { fencedMethods } from "./fenced/hook.js";
 import type { FencedLockBlock, FencedLockOptions } from "./fenced/types.js";
 import type { HeldLease } from "./held-lease.js";
-import { LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
+import { type LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } from "./lease-group.js";
 import { type Closable, LIFETIME, Lifetime } from "./lifetime.js";
 import { acquireMembers } from "./members.js";
 import type {
@@ -22,11 +22,11 @@ import type {
 import type { PartOptions } from "./owner.js";
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
+import { refuseGenerator, runUnder } from "./run-under.js";
 import type { Store } from "./store.js";
 import { type Warn, warner } from "./stores/self-check.js";
 import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
 import { warnOfUnseenNull } from "./unseen-null.js";
-import { onWork } from "./work-hook.js";
 
 const CAMPAIGN_OPTIONS = ["ttl", "grace", "onError", "signal", "atMost", "ifAvailable", "mode", "steal"];
 
@@ -361,54 +361,4 @@ function partOptions(
 function checkCallback(callback: unknown): void {
   if (typeof callback !== "function") throw new TypeError("a request needs a function to run under the lease");
   refuseGenerator(callback);
-}
-
-/** Calling a generator function runs nothing, so its body would run without the lock. @internal */
-export function refuseGenerator(callback: object): void {
-  if (!Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) return;
-  throw new TypeError("a generator would run after the release: acquire the lock inside it");
-}
-
-/** Runs `callback` under `lease` and releases it, unless `signal` has aborted since the grant. @internal */
-export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
-  lease: Lease,
-  signal: AbortSignal | undefined,
-  callback: Callback<Lease, T>,
-): Promise<T> {
-  if (!lease) return callback(lease);
-  let running: Promise<T> | undefined;
-  let result: T;
-  try {
-    if (signal?.aborted) throw signal.reason;
-    lease.throwIfLost();
-    const returned = callback(lease);
-    if (Object(returned) === returned) running = Promise.resolve(returned);
-    if (running) onWork?.(running);
-    if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
-    result = await (running ? Promise.race([running, lease.lost()]) : returned);
-    if (lease.transactions) await lease.transactions.close();
-    lease.throwIfLost();
-  } catch (error) {
-    // Tasks that the callback has started may still be running.
-    lease.stopWork(error);
-    try {
-      if (lease.transactions) await lease.transactions.close(error);
-    } finally {
-      const release = () => lease.release();
-      // After a loss, the rest of a group still protects the work until that has stopped.
-      if (running && lease instanceof LeaseGroup) void running.then(release, release);
-      else await release();
-    }
-    throw error;
-  }
-
-  try {
-    await ("done" in lease ? (lease as Turn).done() : lease.release());
-  } finally {
-    // A task of the callback may have made the lease's first call while a period was recorded.
-    if (lease.transactions) await lease.transactions.close();
-  }
-  lease.workEnded();
-  lease.throwIfGone();
-  return result;
 }

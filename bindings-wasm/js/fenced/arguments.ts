@@ -1,5 +1,5 @@
 // Checks the arguments that every form of `fenced` has.
-import { refuseGenerator } from "../lock-manager.js";
+import { refuseGenerator } from "../run-under.js";
 import type { Micros } from "../vocabulary.js";
 import { type Client, clientOf } from "./clients.js";
 import type { FencedOptions } from "./types.js";
