@@ -195,11 +195,13 @@ CLIENTS = {
     "django-sqlite": ("sqlite", Django),
     "session-psycopg": ("postgres", _sqlalchemy("psycopg")),
     "session-pgbouncer": ("pgbouncer", _sqlalchemy("psycopg")),
+    "session-pg8000": ("postgres", _sqlalchemy("pg8000")),
     "session-pymysql": ("mysql", _sqlalchemy("pymysql")),
     "session-sqlite": ("sqlite", _sqlalchemy("pysqlite")),
     "session-asyncpg": ("postgres", _sqlalchemy("asyncpg", is_async=True)),
     "session-aiomysql": ("mysql", _sqlalchemy("aiomysql", is_async=True)),
     "session-aiosqlite": ("sqlite", _sqlalchemy("aiosqlite", is_async=True)),
     "engine-psycopg2": ("postgres", _sqlalchemy("psycopg2", has_sessions=False)),
+    "engine-mysql-connector": ("mysql", _sqlalchemy("mysqlconnector", has_sessions=False)),
     "engine-psycopg-async": ("postgres", _sqlalchemy("psycopg", is_async=True, has_sessions=False)),
 }

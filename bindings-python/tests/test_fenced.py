@@ -306,7 +306,8 @@ async def test_an_idle_timeout_lets_the_successor_in(client, holder, name):
     old = holder(1)
     await deposit(client, old)
 
-    with pytest.raises(Exception, match=r"idle-in-transaction|closed|lost|conn crashed") as raised:
+    ended = "idle-in-transaction|closed|lost|conn crashed|network error"
+    with pytest.raises(Exception, match=ended) as raised:
         async with Paused(client, old, idle_timeout=1):
             await deposit(client, holder(2))
 
