@@ -8,6 +8,7 @@ import redis
 
 import tenure
 from databases import bank, databases, django_account, holder, postgres  # noqa: F401 - fixtures
+from fenced_cases import client  # noqa: F401 - a fixture
 from pauses_bank import bank_on  # noqa: F401 - a fixture
 from support import PASSWORD, Redis, provided
 
@@ -53,8 +54,8 @@ def redis_url(redis_server):
 
 @pytest.fixture
 def redis_client(redis_server):
-    with redis.Redis("127.0.0.1", redis_server.port, password=PASSWORD) as client:
-        yield client
+    with redis.Redis("127.0.0.1", redis_server.port, password=PASSWORD) as connection:
+        yield connection
 
 
 @pytest.fixture
