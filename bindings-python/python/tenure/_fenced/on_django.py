@@ -37,6 +37,7 @@ class Django(Database):
         self.address = Address.of(settings["HOST"], settings["PORT"], settings["NAME"])
         # Restores the routes of reads when the block ends.
         self._routes = ExitStack()
+        self._is_savepoint = False
         self._has_begun_hooks = False
 
     @property
@@ -52,7 +53,8 @@ class Django(Database):
             or not connection.get_autocommit()
             or is_in_transaction(connection.connection)
         )
-        if is_open and not self.is_in_test_transaction:
+        self._is_savepoint = self.is_in_test_transaction
+        if is_open and not self._is_savepoint:
             raise RuntimeError(_ALREADY_OPEN)
 
         stack.enter_context(transaction.atomic(using=self._alias, durable=True))
@@ -110,11 +112,6 @@ class Django(Database):
                 raise
             commit.report_cleanup(error)
             _close_and_run_hooks(connection)
-
-    @property
-    def _is_savepoint(self) -> bool:
-        """Whether the open fenced transaction is inside that of a test."""
-        return len(self._connection.atomic_blocks) > 1
 
     @property
     def _connection(self) -> Any:  # noqa: ANN401

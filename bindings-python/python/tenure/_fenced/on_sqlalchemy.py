@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import re
 import traceback
 from collections.abc import Callable, Sequence
@@ -16,6 +17,7 @@ from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session
 
 from .. import _native
+from .._process import log
 from .commit import Commit
 from .database import (
     MULTI_LOCK_ADVICE,
@@ -84,6 +86,7 @@ class SqlAlchemy(Database):
         # Removes the listeners once the transaction has ended.
         self._listeners = ExitStack()
         self._is_in_block = False
+        self._has_run_block = False
         self._has_run_hooks = False
         self._loaded: LoadedObjects | None = None
 
@@ -102,7 +105,9 @@ class SqlAlchemy(Database):
         if self.is_async and self._session is not None and self._loaded is None:
             self._loaded = LoadedObjects(self._session)
 
+        self._transaction = None
         stack.enter_context(self._listeners)
+        stack.push_async_exit(self._tolerate_hooks_of_install)
         self._transaction = await enter(stack, self._client.begin())
 
         if self._session is None:
@@ -146,6 +151,7 @@ class SqlAlchemy(Database):
                 raise RuntimeError(_SECOND_CONNECTION)
 
         self._is_in_block = True
+        self._has_run_block = True
         self._listen(session, "before_commit", refuse_commit)
         self._listen(session, "after_begin", refuse_second_connection)
 
@@ -207,9 +213,7 @@ class SqlAlchemy(Database):
         self._listen(self._session, "after_commit", last)
 
     async def _record_failure(self, commit: Commit, error: BaseException) -> None:
-        # No public event precedes the `after_commit` hooks of the session's class.
-        transaction = getattr(self._transaction, "sync_transaction", self._transaction)
-        if getattr(getattr(transaction, "_state", None), "name", None) == "COMMITTED":
+        if self._has_session_committed():
             commit.succeed()
         if self._has_run_hooks and isinstance(error, Exception):
             return  # Only the session's cleanup has failed.
@@ -219,14 +223,39 @@ class SqlAlchemy(Database):
             commit.withdraw()
         commit.fail(error)
 
-        if has_begun and self.is_async and isinstance(error, Exception):
-            await self._client.run_sync(lambda _: self._abandon(commit))
-        elif has_begun and not self.is_async:
-            self._abandon(commit)
+        if has_begun:
+            await self._call_blocking(lambda: self._abandon(commit))
+
+    async def _tolerate_hooks_of_install(
+        self, _: object, error: BaseException | None, __: object
+    ) -> bool:
+        """The caller takes an error of an `after_commit` hook to mean that its block committed."""
+        if self._has_run_block or not (
+            isinstance(error, Exception) and self._has_session_committed()
+        ):
+            return False
+
+        message = f"a hook of the session failed after a fencing token was installed: {error!r}"
+        log(logging.WARNING, message, {})
+        await self._call_blocking(self._blocking_transaction.close)
+        return True
+
+    def _has_session_committed(self) -> bool:
+        """No public event precedes the `after_commit` hooks of the session's class."""
+        state = getattr(self._blocking_transaction, "_state", None)
+        return getattr(state, "name", None) == "COMMITTED"
+
+    async def _call_blocking(self, function: Callable[[], object]) -> None:
+        """Call a function that uses the blocking objects, which an asynchronous client wraps."""
+        if self.is_async:
+            await self._client.run_sync(lambda _: function())
+        else:
+            function()
 
     def _abandon(self, commit: Commit) -> None:
         """End the transaction of a failed commit, which SQLAlchemy would leave open."""
         connection = _blocking(self._connection)
+        connection.rollback()  # This only makes it forget the transaction.
         if connection.closed or connection.invalidated:
             return
 
@@ -256,6 +285,10 @@ class SqlAlchemy(Database):
     def _session(self) -> Session | None:
         client = _blocking(self._client)
         return client if isinstance(client, Session) else None
+
+    @property
+    def _blocking_transaction(self) -> Any:  # noqa: ANN401
+        return getattr(self._transaction, "sync_transaction", self._transaction)
 
     @property
     def _bind(self) -> Any:  # noqa: ANN401
