@@ -30,16 +30,20 @@ def test_fastapi_keeps_every_update_and_refuses_only_the_order_that_is_locked(
     load, monkeypatch, bank, redis_url, redis_store
 ):
     bank.sql("DROP TABLE IF EXISTS orders; CREATE TABLE orders AS SELECT 7 id, 0 items")
+    bank.sql("DROP TABLE IF EXISTS users")
+    bank.sql("CREATE TABLE users AS SELECT 1 id, 'Ada' AS name, 'sesame' api_key")
     monkeypatch.setenv("DATABASE_URL", str(bank.url_for("psycopg")))
     example = load("fastapi_orders.py", redis_url)
     settings = example["add_item"].__globals__
     transport = httpx.ASGITransport(example["app"])
 
-    async def add_items(order, count):
+    async def add_items(order, count, key="sesame"):
         async with httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as client:
+            client.headers["X-API-Key"] = key
             requests = [client.post(f"/orders/{order}/items") for _ in range(count)]
             responses = await asyncio.gather(*requests)
         await example["engine"].dispose()
+        assert all(it.json()["changed_by"] == "Ada" for it in responses if it.is_success)
         return [response.status_code for response in responses]
 
     settings["WAIT_SECONDS"] = TIMEOUT
@@ -50,6 +54,7 @@ def test_fastapi_keeps_every_update_and_refuses_only_the_order_that_is_locked(
     with redis_store.lock("order:7"):
         assert asyncio.run(add_items(7, 1)) == [409]
         assert asyncio.run(add_items(8, 1)) == [404]
+        assert asyncio.run(add_items(7, 1, key="wrong")) == [401]
 
 
 def test_the_django_command_runs_once_a_day_and_loads_without_a_server(load, redis_url):

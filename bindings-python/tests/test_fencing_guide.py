@@ -18,6 +18,8 @@ import tenure
 from support import guide_example
 
 README = Path(__file__).parents[1] / "README.md"
+SEVERAL = "Several transactions under one lease"
+HEADINGS = ["Fencing", "Python", "Django", "SQLAlchemy", "psycopg", SEVERAL]
 
 
 class Base(orm.DeclarativeBase):
@@ -37,11 +39,12 @@ def engine(bank):
     engine.dispose()
 
 
-@pytest.fixture(params=["Fencing", "Django", "SQLAlchemy", "psycopg"])
+@pytest.fixture(params=HEADINGS)
 def deposit(request, bank, engine, django_account):
     """The example under that heading, as a function of the store and the amount."""
     model = django_account if request.param == "Django" else Account
-    example = guide_example("fencing", request.param, Account=model)["deposit"]
+    names = guide_example("fencing", request.param, Account=model, text=sqlalchemy.text)
+    example = names["deposit"]
 
     async def asynchronously(store, amount):
         engine = create_async_engine(bank.url_for("asyncpg"), poolclass=sqlalchemy.NullPool)
@@ -50,9 +53,11 @@ def deposit(request, bank, engine, django_account):
     with orm.Session(engine) as session, psycopg_pool.ConnectionPool(bank.url, open=True) as pool:
         yield {
             "Fencing": lambda store, amount: example(store, session, amount),
+            "Python": lambda store, amount: example(store, engine, amount),
             "Django": example,
             "SQLAlchemy": lambda store, amount: asyncio.run(asynchronously(store, amount)),
             "psycopg": lambda store, amount: example(store, pool, amount),
+            SEVERAL: lambda store, amount: example(store, session, [1, amount - 1]),
         }[request.param]
     django.db.connections.close_all()
 
@@ -65,6 +70,29 @@ def test_a_deposit_is_made_for_the_holder_and_refused_for_an_older_token(
     with pytest.raises(tenure.StaleToken):
         deposit(tenure.connect(f"memory://{name}-restarted"), 40)
     assert bank.sql("SELECT balance FROM accounts") == 30
+
+
+def test_the_block_can_return_its_token(bank, engine, memory):
+    deposit = guide_example("fencing", "Python", text=sqlalchemy.text)["deposit"]
+    assert [deposit(memory, engine, 1), deposit(memory, engine, 1)] == [1, 2]
+
+
+def test_a_service_refuses_a_token_after_a_higher_one(bank, engine):
+    heading = "A token that a service has received"
+    deposit = guide_example("fencing", heading, Account=Account, tenure=tenure)["deposit"]
+
+    with orm.Session(engine) as session:
+        deposit(session, 5, 10)
+        deposit(session, 5, 20)
+        with pytest.raises(tenure.StaleToken):
+            deposit(session, 4, 40)
+    assert bank.sql("SELECT balance FROM accounts") == 30
+
+
+def test_every_python_example_of_the_guide_is_run():
+    text = (README.parents[1] / "docs/guide/fencing.md").read_text()
+    # The received token and the fixture have tests of their own.
+    assert text.count("```python") == len(HEADINGS) + 2
 
 
 def test_the_readme_pays_an_order(bank, engine, memory):

@@ -13,7 +13,7 @@ README = (Path(__file__).parents[1] / "README.md").read_text()
 REFERENCE = (Path(__file__).parents[2] / "docs/reference/python.md").read_text()
 EXAMPLES = re.findall(r"^```python\n(.*?)^```", README + REFERENCE, re.MULTILINE | re.DOTALL)
 # `test_fencing_guide.py` runs these.
-RECIPES = [example for example in EXAMPLES if "lease.fenced" in example]
+RECIPES = [example for example in EXAMPLES if ".fenced(" in example]
 # The functions that the examples leave to the reader.
 WORK = ["backup", "export", "read", "report", "send_batch", "serve", "transfer", "write"]
 

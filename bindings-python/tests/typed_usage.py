@@ -35,3 +35,8 @@ async def main() -> None:
         print(reader.token)  # type: ignore[attr-defined]
     with store.semaphore("job", 4) as permit:
         assert_type(permit.slot, int)
+    with store.lock("job").fenced(object(), isolation_level="serializable", timeout=1) as db:
+        db.execute("SELECT 1")
+    async with tenure.fenced("job", 7, object()) as db:
+        await db.execute("SELECT 1")
+    tenure.fenced("job", "7", object())  # type: ignore[arg-type]
