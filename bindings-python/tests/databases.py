@@ -20,15 +20,15 @@ class Database:
         self.server = server
         self.url = url
         self.is_pooled = is_pooled
+        own_url = self.url_for(DRIVERS[server])
+        self._engine = sqlalchemy.create_engine(own_url, poolclass=sqlalchemy.NullPool)
 
     def url_for(self, driver):
         return sqlalchemy.make_url(self.url).set(drivername=f"{self.server}+{driver}")
 
     def sql(self, text):
         """Run a statement on a connection of its own, and return its first value."""
-        url = self.url_for(DRIVERS[self.server])
-        engine = sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool)
-        with engine.begin() as db:
+        with self._engine.begin() as db:
             result = db.execute(sqlalchemy.text(text))
             return result.scalar() if result.returns_rows else None
 

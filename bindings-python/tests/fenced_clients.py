@@ -1,4 +1,4 @@
-"""Every client of `lease.fenced` behind one interface, so that one table of cases runs on all.
+"""Every client of `fenced` behind one interface, so that one table of cases runs on all.
 
 A case is a coroutine. On a blocking client it never suspends, and runs without an event loop.
 """
@@ -40,6 +40,8 @@ class Client:
 
     def __init__(self, database):
         self.database = database
+        # Where the client connects to.
+        self.target = database
         self.server = database.server
         self.source = None
 
@@ -83,6 +85,7 @@ class Client:
                 yield value
 
     def fenced(self, lease, source=None, **options):
+        """`lease` may also be a lock, or anything else that has `fenced`."""
         return self.entered(lease.fenced(source or self.source, **options))
 
     async def total(self, db, name):
@@ -102,7 +105,7 @@ class Psycopg(Client):
     async def open(self):
         kind = psycopg_pool.AsyncConnectionPool if self.is_async else psycopg_pool.ConnectionPool
         settings = {"prepare_threshold": None} if self.database.is_pooled else {}
-        pool = kind(self.database.url, min_size=1, max_size=POOL_SIZE, kwargs=settings, open=False)
+        pool = kind(self.target.url, min_size=1, max_size=POOL_SIZE, kwargs=settings, open=False)
         self.source = await self._stack.enter_async_context(self.entered(pool))
 
     def connection(self):
@@ -134,7 +137,7 @@ class SqlAlchemy(Client):
         if self.database.is_pooled:
             options["connect_args"] = {"prepare_threshold": None}
         create = create_async_engine if self.is_async else sqlalchemy.create_engine
-        url = self.database.url_for(self.driver)
+        url = self.target.url_for(self.driver)
         engine = create(url, pool_size=POOL_SIZE, max_overflow=0, **options)
         self._stack.push_async_callback(lambda: resolved(engine.dispose()))
         return engine

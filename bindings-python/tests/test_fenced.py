@@ -7,7 +7,18 @@ import time
 import pytest
 
 import tenure
-from fenced_cases import ON_MYSQL, ON_POSTGRES, ON_SQLITE, SHORT, Paused, case, deposit, refusal
+from fenced_cases import (
+    ON_MYSQL,
+    ON_POSTGRES,
+    ON_SERVERS,
+    ON_SQLITE,
+    SHORT,
+    Paused,
+    case,
+    create_at_commit,
+    deposit,
+    refusal,
+)
 
 
 @case()
@@ -21,6 +32,7 @@ async def test_a_holder_that_is_paused_before_or_between_transactions_is_rejecte
     for old in late, between:
         error = await refusal(client, old, tenure.StaleToken, f"token {old.token}: 3 is installed")
         assert "tokens went back" in str(error)
+        assert "lock stores" in str(error)
     assert client.database.total(name) == 2
 
 
@@ -55,7 +67,7 @@ async def test_a_wait_ends_after_two_ttls(client, holder):
         assert time.monotonic() - began >= 2 * ttl
 
 
-@case(ON_POSTGRES + ON_MYSQL)
+@case(ON_SERVERS)
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 async def test_no_update_is_lost_at_any_isolation_level(client, holder, name, level):
     old, new = holder(1), holder(2)
@@ -90,7 +102,7 @@ async def test_an_open_transaction_is_refused_and_kept(client, holder, name):
     lease = holder(1)
     async with client.connection() as db, client.transaction(db):
         await client.increment(db, name)
-        await refusal(client, lease, RuntimeError, "already open", source=db)
+        await refusal(client, lease, RuntimeError, "already open.*multi-lock", source=db)
     assert client.database.total(name) == 1
 
 
@@ -261,14 +273,7 @@ async def test_an_idle_timeout_needs_postgres(client, holder):
 
 @case(ON_POSTGRES)
 async def test_a_failed_commit_says_whether_it_may_have_taken_effect(client, holder):
-    client.database.sql(
-        """CREATE TABLE IF NOT EXISTS at_commit (statement text);
-        CREATE OR REPLACE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql
-            AS $$ BEGIN EXECUTE NEW.statement; RETURN NULL; END $$;
-        DROP TRIGGER IF EXISTS at_commit ON at_commit;
-        CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON at_commit INITIALLY DEFERRED
-            FOR EACH ROW EXECUTE FUNCTION at_commit()"""
-    )
+    create_at_commit(client.database)
     lease = holder(1)
 
     async def commit_with(statement):
@@ -281,3 +286,14 @@ async def test_a_failed_commit_says_whether_it_may_have_taken_effect(client, hol
 
     with pytest.raises(tenure.CommitUnknown):
         await commit_with("SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)")
+
+    async def commit_with_state(state):
+        await commit_with(f"DO $$ BEGIN RAISE ''no'' USING ERRCODE = ''{state}''; END $$")
+
+    with pytest.raises(Exception, match="no") as raised:
+        await commit_with_state("AB123")
+    assert not isinstance(raised.value, tenure.TenureError)
+
+    for state in "53100", "58030", "XX000":
+        with pytest.raises(tenure.CommitUnknown):
+            await commit_with_state(state)

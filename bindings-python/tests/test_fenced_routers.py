@@ -1,0 +1,132 @@
+"""Where Django reads from during a fenced block, in a project with a router."""
+
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
+import django.db
+import pytest
+from django.core.cache.backends.db import DatabaseCache
+from django.core.management import call_command
+from django.db import connections, models, router
+from django.test import override_settings
+from django.test.utils import CaptureQueriesContext
+
+
+class Router:
+    """Reads come from `replica`, which is another database and so lags forever."""
+
+    def __init__(self, primary, replica):
+        self.primary = primary
+        self.replica = replica
+
+    def db_for_read(self, model, **hints):
+        return self.replica
+
+    def db_for_write(self, model, **hints):
+        if model.__name__ == "Guarded":
+            raise PermissionError("this model is read-only")
+        return self.replica if model.__name__ == "Elsewhere" else self.primary
+
+
+@pytest.fixture(scope="module")
+def model(databases):
+    def define(name, table):
+        meta = type("Meta", (), {"app_label": "routed", "db_table": table})
+        fields = {
+            "name": models.CharField(primary_key=True, max_length=80),
+            "total": models.IntegerField(),
+        }
+        return type(name, (models.Model,), {"__module__": __name__, "Meta": meta, **fields})
+
+    tables = dict.fromkeys(["Counter", "Guarded", "Elsewhere"], "counters")
+    tables.update(Report="reports", Qualified='"public"."counters"')
+    return {name: define(name, table) for name, table in tables.items()}
+
+
+@pytest.fixture(params=["postgres", "mysql", "sqlite"])
+def primary(request, databases, name):
+    databases[request.param].add_counter(name)
+    yield databases[request.param]
+    connections.close_all()
+
+
+@pytest.fixture
+def replica(databases, primary, name):
+    replica = databases["mysql" if primary.server == "sqlite" else "sqlite"]
+    replica.add_counter(name)
+    with override_settings(DATABASE_ROUTERS=[Router(primary.alias, replica.alias)]):
+        yield replica
+
+
+@pytest.fixture
+def block(memory, primary, replica, name):
+    return lambda: memory.lock(name).fenced(connections[primary.alias])
+
+
+def test_no_deposit_is_lost_to_a_replica(block, model, primary, replica, name):
+    counters = model["Counter"].objects
+    early = counters.get(name=name)
+    for _ in range(5):
+        with block():
+            counter = counters.get(name=name)
+            counter.total += 1
+            counter.save()
+    assert primary.total(name) == 5
+
+    with block():
+        early.refresh_from_db()
+        assert (early.total, counters.using(replica.alias).get(name=name).total) == (5, 0)
+
+
+def test_the_route_ends_with_the_block(block, model, primary, replica):
+    routes = []
+
+    def note_route():
+        routes.append(router.db_for_read(model["Counter"]))
+
+    with block():
+        note_route()
+        django.db.transaction.on_commit(note_route, primary.alias)
+    with contextlib.suppress(KeyError), block():
+        raise KeyError
+    note_route()
+
+    assert routes == [primary.alias, replica.alias, replica.alias]
+
+
+def test_other_models_and_threads_keep_their_routes(block, model, primary, replica):
+    with block(), ThreadPoolExecutor(1) as thread:
+        assert thread.submit(router.db_for_read, model["Counter"]).result() == replica.alias
+        assert router.db_for_read(model["Guarded"]) == replica.alias
+        assert router.db_for_read(model["Elsewhere"]) == replica.alias
+
+
+def test_a_table_that_only_the_other_database_has_is_read_there(
+    block, model, primary, replica, name
+):
+    replica.sql("CREATE TABLE reports AS SELECT * FROM counters")
+    try:
+        with block(), CaptureQueriesContext(connections[primary.alias]) as queries:
+            for _ in range(3):
+                assert model["Report"].objects.get(name=name).total == 0
+            assert len(queries) == 1
+            model["Counter"].objects.filter(name=name).update(total=1)
+    finally:
+        replica.sql("DROP TABLE reports")
+    assert primary.total(name) == 1
+
+
+@pytest.mark.parametrize("primary", ["postgres"], indirect=True)
+def test_a_table_name_can_include_its_schema(block, model, primary):
+    with block():
+        assert router.db_for_read(model["Qualified"]) == primary.alias
+
+
+def test_the_database_cache_keeps_its_route(block, primary, replica, name):
+    for database in primary, replica:
+        call_command("createcachetable", "cache", database=database.alias, verbosity=0)
+    cache = DatabaseCache("cache", {})
+    cache.set(name, "only on the primary")
+
+    with block():
+        assert cache.get(name) is None
