@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import contextlib
-import logging
 import re
-import traceback
 from collections.abc import Callable, Sequence
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack
 from typing import Any
 
 import sqlalchemy
-from sqlalchemy import event
 from sqlalchemy.engine import Connection
 from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session
 
 from .. import _native
-from .._process import log
 from .commit import Commit
 from .database import (
     MULTI_LOCK_ADVICE,
@@ -32,7 +27,9 @@ from .database import (
     result_of,
     server_of,
 )
-from .reload import LoadedObjects
+from .sqlalchemy_commit import RecordedCommit, tolerate_after_install
+from .sqlalchemy_objects import Listeners, blocking
+from .sqlalchemy_reload import LoadedObjects
 
 # Classes are recognised by name, because importing the asynchronous ones requires greenlet.
 _REGISTRIES = {"scoped_session", "async_scoped_session"}
@@ -83,15 +80,13 @@ class SqlAlchemy(Database):
         self._client = client
         self._connection: Any = None
         self._transaction: Any = None
-        # Removes the listeners once the transaction has ended.
-        self._listeners = ExitStack()
+        self._listeners = Listeners()
         self._is_in_block = False
         self._has_run_block = False
-        self._has_run_hooks = False
         self._loaded: LoadedObjects | None = None
 
         url = self._bind.engine.url
-        self.is_async = _blocking(client) is not client
+        self.is_async = blocking(client) is not client
         self.server = server_of(self._bind.dialect.name)
         self.address = Address.of(url.host, url.port, url.database)
 
@@ -128,7 +123,7 @@ class SqlAlchemy(Database):
         return [result.lastrowid] if self.server == "mysql" else ()
 
     def driver_connection(self) -> object:
-        return _blocking(self._connection).connection.driver_connection
+        return blocking(self._connection).connection.driver_connection
 
     def driver_error(self, error: Exception) -> BaseException | None:
         if isinstance(error, DBAPIError):
@@ -147,13 +142,13 @@ class SqlAlchemy(Database):
                 raise RuntimeError(_COMMIT_IN_BLOCK)
 
         def refuse_second_connection(_: Session, __: object, connection: Connection) -> None:
-            if connection is not _blocking(self._connection):
+            if connection is not blocking(self._connection):
                 raise RuntimeError(_SECOND_CONNECTION)
 
         self._is_in_block = True
         self._has_run_block = True
-        self._listen(session, "before_commit", refuse_commit)
-        self._listen(session, "after_begin", refuse_second_connection)
+        self._listeners.add(session, "before_commit", refuse_commit)
+        self._listeners.add(session, "after_begin", refuse_second_connection)
 
         # Another holder may have changed the objects, and `get` would not ask the database.
         loaded, self._loaded = self._loaded, None
@@ -168,20 +163,11 @@ class SqlAlchemy(Database):
             has_failed = self._client.in_transaction()
             raise RuntimeError(_native.FencedCall.message("aborted" if has_failed else "ended"))
 
-        for name in "commit", "commit_twophase":
-            self._listen(_blocking(self._connection), name, lambda *_: commit.begin())
         if self._session is None:
             await verify()
         else:
             self._verify_after_hooks(verify)
-            self._follow_hooks_after(commit)
-
-        try:
-            await result_of(self._transaction.commit())
-        except BaseException as error:
-            await self._record_failure(commit, error)
-            raise
-        commit.succeed()
+        await RecordedCommit(self._client, self._connection, self._transaction, commit).run()
 
     def _verify_after_hooks(self, verify: Verify) -> None:
         """The application's `before_commit` hooks may write, and may catch their errors."""
@@ -194,82 +180,17 @@ class SqlAlchemy(Database):
             has_run = True
 
             session.flush()
-            self._connection = _blocking(self._connection)
+            self._connection = blocking(self._connection)
             complete(verify())
 
-        self._listen(self._session, "before_commit", flush_and_verify)
-
-    def _follow_hooks_after(self, commit: Commit) -> None:
-        """Surround the session's `after_commit` hooks, which also run for a savepoint."""
-
-        def first(_: Session) -> None:
-            if commit.is_unknown:
-                commit.succeed()
-
-        def last(_: Session) -> None:
-            self._has_run_hooks = commit.has_succeeded
-
-        self._listen(self._session, "after_commit", first, insert=True)
-        self._listen(self._session, "after_commit", last)
-
-    async def _record_failure(self, commit: Commit, error: BaseException) -> None:
-        if self._has_session_committed():
-            commit.succeed()
-        if self._has_run_hooks and isinstance(error, Exception):
-            return  # Only the session's cleanup has failed.
-
-        has_begun = commit.is_unknown
-        if has_begun and _is_from_commit_hook(error):
-            commit.withdraw()
-        commit.fail(error)
-
-        if has_begun:
-            await self._call_blocking(lambda: self._abandon(commit))
+        self._listeners.add(self._session, "before_commit", flush_and_verify)
 
     async def _tolerate_hooks_of_install(
         self, _: object, error: BaseException | None, __: object
     ) -> bool:
-        """The caller takes an error of an `after_commit` hook to mean that its block committed."""
-        if self._has_run_block or not (
-            isinstance(error, Exception) and self._has_session_committed()
-        ):
+        if self._has_run_block or not isinstance(error, Exception):
             return False
-
-        message = f"a hook of the session failed after a fencing token was installed: {error!r}"
-        log(logging.WARNING, message, {})
-        await self._call_blocking(self._blocking_transaction.close)
-        return True
-
-    def _has_session_committed(self) -> bool:
-        """No public event precedes the `after_commit` hooks of the session's class."""
-        state = getattr(self._blocking_transaction, "_state", None)
-        return getattr(state, "name", None) == "COMMITTED"
-
-    async def _call_blocking(self, function: Callable[[], object]) -> None:
-        """Call a function that uses the blocking objects, which an asynchronous client wraps."""
-        if self.is_async:
-            await self._client.run_sync(lambda _: function())
-        else:
-            function()
-
-    def _abandon(self, commit: Commit) -> None:
-        """End the transaction of a failed commit, which SQLAlchemy would leave open."""
-        connection = _blocking(self._connection)
-        connection.rollback()  # This only makes it forget the transaction.
-        if connection.closed or connection.invalidated:
-            return
-
-        if not commit.is_unknown:
-            with contextlib.suppress(Exception):
-                connection.connection.rollback()
-                return
-        connection.invalidate()
-
-    def _listen(
-        self, target: object, name: str, listener: Callable[..., None], *, insert: bool = False
-    ) -> None:
-        event.listen(target, name, listener, insert=insert)
-        self._listeners.callback(event.remove, target, name, listener)
+        return await tolerate_after_install(self._client, self._transaction, error)
 
     def _isolation_options(self, first_statement: str) -> dict[str, str]:
         """An `after_begin` hook may send a query, after which the level cannot be changed."""
@@ -283,19 +204,15 @@ class SqlAlchemy(Database):
 
     @property
     def _session(self) -> Session | None:
-        client = _blocking(self._client)
+        client = blocking(self._client)
         return client if isinstance(client, Session) else None
-
-    @property
-    def _blocking_transaction(self) -> Any:  # noqa: ANN401
-        return getattr(self._transaction, "sync_transaction", self._transaction)
 
     @property
     def _bind(self) -> Any:  # noqa: ANN401
         """The blocking engine or connection."""
         session = self._session
         if session is None:
-            return _blocking(self._client)
+            return blocking(self._client)
 
         try:
             return session.get_bind()
@@ -312,27 +229,9 @@ class SqlAlchemy(Database):
             raise RuntimeError(_ALREADY_OPEN)
 
 
-def _is_from_commit_hook(error: BaseException) -> bool:
-    """An engine's `commit` hooks run after those of its connection, and before the commit."""
-    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    return any(
-        caller.f_code.co_name == "_commit_impl"
-        and callee.f_globals.get("__name__") == "sqlalchemy.event.attr"
-        for caller, callee in zip(frames, frames[1:])
-    )
-
-
 def _is_open(connection: Connection) -> bool:
     if connection.in_transaction():
         return True
     if connection.closed or connection.invalidated:
         return False
     return bool(is_in_transaction(connection.connection.driver_connection))
-
-
-def _blocking(client: Any) -> Any:  # noqa: ANN401
-    """Return the blocking object that an asynchronous one wraps, or else `client`."""
-    for name in ("sync_session", "sync_connection", "sync_engine"):
-        if hasattr(client, name):
-            return getattr(client, name)
-    return client
