@@ -33,6 +33,13 @@ impl FencedQueue {
         Self::default()
     }
 
+    /// Returns the queue of the calls without a lease that have this key. Its registry is locked only
+    /// under the GIL, so a fork cannot leave it locked.
+    #[staticmethod]
+    fn of_name(key: &str) -> Self {
+        Self(fenced_queue::FencedQueue::of_name(key.as_bytes()))
+    }
+
     #[getter]
     fn has_installed(&self) -> bool {
         self.0.has_installed()

@@ -70,7 +70,8 @@ def test_the_default_timeout_is_a_minute():
 async def test_calls_for_one_name_wait_without_a_connection(client, name):
     async with Paused(client, received(name, 1)):
         calls = [client.start(deposit(client, received(name, 1))) for _ in range(20)]
-        waiting = refusal(client, received(name, 2), tenure.FenceTimeout, "earlier", timeout=SHORT)
+        later = received(name, 2)
+        waiting = refusal(client, later, tenure.FenceTimeout, "this name", timeout=SHORT)
         await client.finish(client.start(waiting))
 
         # The pool's other connection is free for another name.
@@ -90,7 +91,7 @@ async def test_each_call_installs_its_token_first(client, name):
 
     # This reference keeps the queue, as a waiting call would.
     async with Paused(client, received(name, 1)):
-        queues = list(holders._queues[os.getpid()]._queues.values())
+        queues = list(holders._queues.values())
     await deposit(client, received(name, 2))
     assert queues
     assert endings == ["commit"] * 4
@@ -118,8 +119,7 @@ async def test_no_queue_outlasts_its_calls(client, name):
             pass
 
     gc.collect()
-    names = [key for key, _ in holders._queues[os.getpid()]._queues]
-    assert [each for each in names if each.startswith(name.encode())] == []
+    assert [key for key in holders._queues if name in key] == []
 
 
 def test_a_child_that_is_forked_inside_a_block_waits_only_in_the_database(postgres, name):

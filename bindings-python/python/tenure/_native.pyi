@@ -118,6 +118,8 @@ class Lease:
 @final
 class FencedQueue:
     has_installed: bool
+    @staticmethod
+    def of_name(key: str) -> FencedQueue: ...
     def join(self, timeout: float) -> FencedPlace: ...
 
 @final

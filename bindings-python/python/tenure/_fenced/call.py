@@ -70,8 +70,7 @@ class Call:
         try:
             self._observer.got_turn(turn)
             note_turn(fences, turn)
-            # The earlier calls in the queue of received tokens may have had other tokens.
-            steps = self._steps(queue.has_installed and self._holder.tally is not None)
+            steps = self._steps(queue.has_installed)
             commit = self._commit(steps)
 
             while not self._has_run_block:

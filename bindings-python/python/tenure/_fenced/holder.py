@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import threading
 import weakref
 from collections.abc import Callable
 from typing import NamedTuple, Optional
@@ -46,25 +45,13 @@ def received_token(name: bytes, token: int) -> Holder:
     """Return the holder for a token without a lease. Nothing tells it of a loss."""
 
     def queue_for(address: Address) -> _native.FencedQueue:
-        return _queues.setdefault(os.getpid(), _NamedQueues()).get(name, address)
+        # The calls of a parent never end in its forked child.
+        key = repr((os.getpid(), name, address))
+        return _queues.setdefault(key, _native.FencedQueue.of_name(key))
 
     timeout = _native.FencedCall.DEFAULT_TIMEOUT_WITHOUT_LEASE
     return Holder([(name, token)], timeout, lambda: None, queue_for, None)
 
 
-class _NamedQueues:
-    """The queues of received tokens. Each exists only while a call uses it."""
-
-    def __init__(self) -> None:
-        self._lock = threading.RLock()
-        self._queues: weakref.WeakValueDictionary[tuple[bytes, Address], _native.FencedQueue] = (
-            weakref.WeakValueDictionary()
-        )
-
-    def get(self, name: bytes, address: Address) -> _native.FencedQueue:
-        with self._lock:
-            return self._queues.setdefault((name, address), _native.FencedQueue())
-
-
-# By process ID, because the calls of a parent never end in its child.
-_queues: dict[int, _NamedQueues] = {}
+# Gives each queue of received tokens one object, for as long as a call uses it.
+_queues: weakref.WeakValueDictionary[str, _native.FencedQueue] = weakref.WeakValueDictionary()
