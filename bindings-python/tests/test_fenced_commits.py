@@ -13,6 +13,7 @@ from sqlalchemy import event, orm
 
 import tenure
 from fenced_cases import case, deposit, lose, warnings_of
+from fenced_clients import resolved
 from support import is_free
 
 SESSIONS = ["session-psycopg", "session-asyncpg"]
@@ -117,6 +118,19 @@ async def test_the_callers_connection_recovers_from_an_unknown_commit(client, re
 
         await deposit(client, memory.lock(name), source=own)
     assert client.database.total(name) == 2
+
+
+@case([*SQLALCHEMY, "engine-mysql-connector", "session-sqlite"])
+async def test_a_commit_of_the_connection_in_the_block_commits_nothing(client, memory, name):
+    async with client.connection() as own:
+        with pytest.raises(RuntimeError, match="end of its block"):
+            async with client.fenced(memory.lock(name), own) as db:
+                await client.increment(db, name)
+                connection = await resolved(db.connection()) if client.has_sessions else db
+                await resolved(connection.commit())
+
+        await deposit(client, memory.lock(name), source=own)
+    assert client.database.total(name) == 1
 
 
 @case(SESSIONS)

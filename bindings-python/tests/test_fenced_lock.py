@@ -231,10 +231,12 @@ async def test_a_block_that_ignores_its_cancellation_commits_nothing(client, mem
 
 
 @case(["psycopg-async", "session-asyncpg"])
-async def test_at_most_cancels_a_wait_for_the_fence(client, memory, holder, name):
-    async with client.fenced(holder(1)):
-        call = refusal(client, memory.lock(name, at_most=LIMIT), tenure.LeaseLost, timeout=TIMEOUT)
-        assert (await client.finish(client.start(call))).reason == "time_limit"
+async def test_at_most_cancels_a_wait_for_a_connection(client, memory, name):
+    async with client.connection() as first, client.connection() as second:
+        for db in first, second:
+            await client.sql(db, "SELECT 1")
+        error = await refusal(client, memory.lock(name, at_most=LIMIT), tenure.LeaseLost)
+    assert (error.reason, pending_cancellations()) == ("time_limit", 0)
 
 
 @case(["psycopg"])

@@ -48,7 +48,7 @@ _PENDING_CHANGES = (
 )
 _COMMIT_IN_BLOCK = (
     "a fenced transaction commits at the end of its block, and nothing after an earlier commit "
-    "would be fenced: call session.flush() instead of session.commit()"
+    "would be fenced: leave the commit out, or call session.flush() instead"
 )
 _NO_BIND = (
     "the session has no default engine, so it is not known which database has the fence: create "
@@ -133,6 +133,10 @@ class SqlAlchemy(Database):
         return cause if isinstance(cause, self._bind.dialect.loaded_dbapi.Error) else None
 
     async def before_block(self, before_hooks: Callable[[], None]) -> None:
+        self._is_in_block = True
+        self._has_run_block = True
+        self._listeners.add(self._connection, "commit", self._refuse_commit_of_connection)
+
         session = self._session
         if session is None:
             return
@@ -145,8 +149,6 @@ class SqlAlchemy(Database):
             if connection is not blocking(self._connection):
                 raise RuntimeError(_SECOND_CONNECTION)
 
-        self._is_in_block = True
-        self._has_run_block = True
         self._listeners.add(session, "before_commit", refuse_commit)
         self._listeners.add(session, "after_begin", refuse_second_connection)
 
@@ -168,6 +170,13 @@ class SqlAlchemy(Database):
         else:
             self._verify_after_hooks(verify)
         await RecordedCommit(self._client, self._connection, self._transaction, commit).run()
+
+    def _refuse_commit_of_connection(self, connection: Connection) -> None:
+        if self._is_in_block:
+            # After this error, SQLAlchemy neither rolls the transaction back nor forgets it.
+            self._listeners.callback(connection.rollback)
+            connection.connection.rollback()
+            raise RuntimeError(_COMMIT_IN_BLOCK)
 
     def _verify_after_hooks(self, verify: Verify) -> None:
         """The application's `before_commit` hooks may write, and may catch their errors."""
