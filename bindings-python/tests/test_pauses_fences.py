@@ -74,6 +74,7 @@ def test_a_row_is_removed_before_the_lease_reaches_a_client_without_hooks(bank_o
         lease = store.lock(NAME).acquire()
         other.execute("SELECT tenure_admit(%s, %s)", [NAME, lease.token])
         checkpoint()
+        store.lock("another").acquire()
         other.execute("SELECT tenure_admit(%s, %s)", [NAME, lease.token])
 
     bank, kinds = bank_on(), set()
@@ -81,7 +82,7 @@ def test_a_row_is_removed_before_the_lease_reaches_a_client_without_hooks(bank_o
     with psycopg.connect(bank.database.url, autocommit=True) as other:
         bank.explore(work, check=lambda paused, _: kinds.add(paused.kind))
 
-    # The rival's grant has not removed the row again, and neither has any later use.
+    # The later grant has not removed the row again, which has the rival's token.
     assert kinds == {"returned", "stale_token"}
 
 
