@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from contextvars import ContextVar
 
@@ -30,8 +29,7 @@ class Calls:
         if side.has_ended:
             return Observer()
 
-        is_repeated = any(call.side == side and call.claims == claims for call in self._calls)
-        call = ObservedCall(side, claims, self._prepare, is_repeated=is_repeated)
+        call = ObservedCall(side, claims, self._prepare)
         self._calls.append(call)
         return call
 
@@ -42,15 +40,13 @@ class Calls:
 
 
 class ObservedCall(Observer):
-    """One fenced call of a side. It `is_repeated` if the side has used the same tokens before."""
+    """One fenced call of a side."""
 
     def __init__(
         self,
         side: Side,
         claims: Claims,
         prepare: Callable[[ObservedCall, bool], Awaitable[None]] | None,
-        *,
-        is_repeated: bool,
     ) -> None:
         self.side = side
         self.claims = claims
@@ -60,9 +56,7 @@ class ObservedCall(Observer):
         numbers = ", ".join(str(token) for _, token in claims)
         self._tokens = f"token {numbers}" if len(claims) == 1 else f"tokens {numbers}"
         self._prepare = prepare
-        self._is_repeated = is_repeated
-        # The queue of received tokens lasts only while something refers to it.
-        self._queue: weakref.ref[_native.FencedQueue] | None = None
+        self._queue: _native.FencedQueue | None = None
         self._turn: _native.FencedTurn | None = None
         self._is_installing = True
         self._is_in_block = False
@@ -76,13 +70,13 @@ class ObservedCall(Observer):
     def waits_for(self, other: ObservedCall) -> bool:
         is_waiting = self._queue is not None and self._turn is None and not self.side.has_ended
         is_ahead = other._turn is not None and not other._turn.has_ended
-        return is_waiting and is_ahead and other._queue == self._queue and other.side != self.side
+        return is_waiting and is_ahead and other._queue is self._queue and other.side != self.side
 
     async def starting(self, queue: _native.FencedQueue, is_async: bool) -> None:
-        self._is_installing = not (self._is_repeated and queue.has_installed)
+        self._is_installing = not queue.has_installed
         if self._prepare is not None:
             await self._prepare(self, is_async)
-        self._queue = weakref.ref(queue)
+        self._queue = queue
 
     def got_turn(self, turn: _native.FencedTurn) -> None:
         self._turn = turn
