@@ -220,11 +220,11 @@ test("the row of a lock that calls tenure_admit is removed once in each schedule
     locks.request(NAME, async ({ token }) => {
       await admit(admin, token);
       await checkpoint();
-      await admit(admin, token);
+      await fenced(NAME, token, pool, () => {});
     });
-  const kinds = new Set();
-  await explore(pool, withoutHooks, { check: (paused) => void kinds.add(paused.kind) });
-  assert.ok(kinds.has("stale_token"));
+  const kinds = [];
+  await explore(pool, withoutHooks, { check: (paused) => void kinds.push(paused.kind), replay: "1.8.unaware" });
+  assert.deepEqual(kinds, ["returned", "stale_token"]);
 
   const admitsApart = (locks) =>
     locks.request(NAME, async ({ token }) => {
