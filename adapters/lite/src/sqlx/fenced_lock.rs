@@ -5,7 +5,7 @@
 //! transaction runs beside it.
 
 use core::{
-    future::poll_fn,
+    future::{pending, poll_fn},
     pin::pin,
     sync::atomic::{AtomicBool, Ordering},
     task::Poll,
@@ -145,7 +145,8 @@ impl<H: Host> Transaction<H> {
 
         let committed = {
             let mut transaction = pin!(async {
-                let guard = self.granted.await.map_err(|_| FencedError::Lost)?;
+                // Without a grant, `holding` gives the cause once it has withdrawn its requests.
+                let Ok(guard) = self.granted.await else { return pending().await };
                 let begin = async |connection: &mut PgConnection| {
                     has_begun.store(true, Ordering::Relaxed);
                     block(connection, &guard).await

@@ -107,7 +107,10 @@ async fn until_a_statement_waits(bank: &Bank) {
 
 async fn a_busy_lock_is_an_error(bank: &Bank, caller: Caller) {
     let rival = bank.rival().await.acquire().await.unwrap();
-    let told = bank.deposit(caller, Duration::ZERO, nothing).await;
+    assert_eq!(bank.deposit(caller, Duration::ZERO, nothing).await, Told::Busy);
+
+    // This waiter reserves the lock, and must withdraw that before it returns.
+    let told = bank.deposit(caller, Duration::from_secs(3), nothing).await;
 
     rival.release().await;
     assert_outcome(bank, caller, told, Told::Busy, 0).await;
