@@ -11,6 +11,9 @@ from fenced_cases import ON_SERVERS, case, deposit, lose, refusal, warnings_of
 from support import is_free
 from tenure._fenced.observer import Observer, observing
 
+# PostgreSQL's last message of a reply, outside a transaction. It can arrive by itself.
+READY_FOR_QUERY = b"Z\0\0\0\5I"
+
 
 @contextlib.contextmanager
 def at_step(step, action):
@@ -150,9 +153,13 @@ async def test_a_cut_during_the_commit_is_unknown(client, relay, memory, name):
 
 @case(ON_SERVERS)
 async def test_a_cut_after_the_commit_was_confirmed_is_no_error(client, relay, memory, name):
+    def ends_confirmation(reply):
+        is_whole = client.server == "mysql" or reply.endswith(READY_FOR_QUERY)
+        return is_whole and client.database.total(name) == 1
+
     async with client.fenced(memory.lock(name)) as db:
         await client.increment(db, name)
-        relay.cut_after_reply(lambda _: client.database.total(name) == 1)
+        relay.cut_after_reply(ends_confirmation)
 
     assert relay.has_cut
     assert client.database.total(name) == 1
