@@ -38,6 +38,9 @@ export interface Client {
 
 const PLACEHOLDER = /\$\d/g;
 
+/** Prisma's default for the `timeout` of a transaction, in ms. */
+const PRISMA_TIMEOUT = 5_000;
+
 /** Throws a `TypeError` for an unknown client, and for one that stands for a transaction. @internal */
 export function clientOf(database: any, options: FencedOptions): Client {
   const has = (method: string) => typeof database?.[method] === "function";
@@ -148,7 +151,7 @@ function prisma(client: any, options: FencedOptions): Client {
 }
 
 /**
- * Runs a transaction of Prisma, and applies the call's `timeout` only once `work` has ended.
+ * Runs a transaction of Prisma, and applies its `timeout` only once `work` has ended.
  *
  * Prisma's own timer rolls back between any two statements. With a driver adapter, the remaining statements of an
  * operation, such as a nested write, then run on the same connection and commit without the fence.
@@ -158,11 +161,16 @@ function withLateTimeout(
   work: (transaction: any) => Promise<void>,
   settings: Record<string, unknown> | undefined,
 ): PromiseLike<unknown> {
-  const timeout = Number(settings?.timeout ?? Infinity);
+  const timeout = Number(settings?.timeout ?? client._engineConfig.transactionOptions?.timeout ?? PRISMA_TIMEOUT);
   const timedWork = async (transaction: any) => {
     const began = clock.now();
     await work(transaction);
-    if (clock.now() - began > timeout * 1_000) throw new RolledBackError(`it outlasted its timeout of ${timeout} ms`);
+    if (clock.now() - began > timeout * 1_000) {
+      throw new RolledBackError(
+        `it outlasted its timeout of ${timeout} ms: raise that with the option { transaction: { timeout } }, or in ` +
+          "the transactionOptions of Prisma's client",
+      );
+    }
   };
   return client.$transaction(timedWork, { ...settings, timeout: MAX_TIMEOUT });
 }

@@ -16,7 +16,7 @@ import { DataSource } from "typeorm";
 import { quiet, until } from "../behaviour/helpers.mjs";
 import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
-import { admin, counter, managerOf, otherUrl, url } from "../fenced/database.mjs";
+import { TTL, admin, counter, managerOf, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
 import { skipper } from "../skip-time.mjs";
 
@@ -42,9 +42,10 @@ const { forTypeOrm, forSequelize } = evaluate(functions, ["forTypeOrm", "forSequ
 
 const openTypeOrm = (address, poolSize) => new DataSource({ type: "postgres", url: address, poolSize }).initialize();
 
-function openPrisma(address, size, timeout = 60_000) {
+/** The default timeout outlasts the time that the cases skip. */
+function openPrisma(address, size, options = { timeout: 2 * TTL }) {
   const pool = new PrismaPool({ connectionString: address, max: size }).on("error", () => {});
-  const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: { maxWait: 60_000, timeout } });
+  const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions: { maxWait: 60_000, ...options } });
   const sql = (transaction, text) => transaction.$queryRawUnsafe(text);
   return {
     db: prisma,
@@ -91,23 +92,43 @@ describeFenced("Sequelize", (address, max) => {
 });
 
 test("Prisma's timeouts do not roll back under a running block", limit, async (t) => {
-  const [{ db, sql, close }, { name, total }, { locks }] = [openPrisma(url, 2, 1), await counter(t), managerOf(t)];
+  const { db, sql, close } = openPrisma(url, 2, { timeout: 1 });
   t.after(close);
-  const longBlock = t.mock.fn(async (transaction) => {
+  const { name, holder, total } = await counter(t);
+  const lease = await holder(1);
+  let finished = 0;
+  const longBlock = async (transaction) => {
     await sql(transaction, "SELECT pg_sleep(0.1)::text");
-    return transaction.counters.update({ where: { name }, data: { total: { increment: 1 } } });
-  });
+    await transaction.counters.update({ where: { name }, data: { total: { increment: 1 } } });
+    finished++;
+  };
 
-  for (const client of [db, db.$extends({})]) await locks.fenced(name, client, longBlock);
-  assert.equal(await total(), 2);
+  for (const client of [db, db.$extends({})]) {
+    await lease.fenced(client, { transaction: { timeout: TTL } }, longBlock);
+    await assert.rejects(lease.fenced(client, longBlock), /outlasted its timeout of 1 ms/);
+  }
+  assert.deepEqual([finished, await total()], [4, 2]);
+});
 
+test("Prisma's timeout is the call's, else the client's, else 5 s", limit, async (t) => {
   const skip = skipper(t);
-  const overlong = locks.fenced(name, db, { transaction: { timeout: 60_000 } }, (transaction) => {
-    skip(61_000);
-    return longBlock(transaction);
-  });
-  await assert.rejects(overlong, { name: "Error", message: /rolled back, because it outlasted its timeout/ });
-  assert.deepEqual([longBlock.mock.callCount(), await total()], [3, 2]);
+  for (const [ofCall, ofClient, timeout] of [
+    [{ timeout: 70_000 }, { timeout: 60_000 }, 70_000],
+    [{}, { timeout: 60_000 }, 60_000],
+    [undefined, {}, 5_000],
+  ]) {
+    const { db, close } = openPrisma(url, 2, ofClient);
+    t.after(close);
+    const [{ name, total }, { locks }] = [await counter(t), managerOf(t)];
+
+    const overlong = locks.fenced(name, db, { transaction: ofCall }, (transaction) => {
+      skip(timeout + 1_000);
+      return transaction.counters.update({ where: { name }, data: { total: 1 } });
+    });
+    const message = new RegExp(`rolled back, because it outlasted its timeout of ${timeout} ms: raise`);
+    await assert.rejects(overlong, { name: "Error", message });
+    assert.equal(await total(), 0);
+  }
 });
 
 test("the error of an after-commit hook is passed on, and the commit is counted", limit, async (t) => {
