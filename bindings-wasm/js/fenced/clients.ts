@@ -239,14 +239,10 @@ function kysely(db: any, options: FencedOptions): Client {
     if (isolationLevel) builder = builder.setIsolationLevel(isolationLevel);
     if (accessMode) builder = builder.setAccessMode(accessMode);
 
-    let stopCatching = () => {};
+    // Before `BEGIN`, a client that fails on the search for its connection cannot abort the transaction.
+    const stopCatching = await connection.getExecutor().provideConnection(catchErrorsBehind);
     try {
-      await builder.execute(async (transaction: any) => {
-        if (options.idleTimeout !== undefined) {
-          stopCatching = await transaction.getExecutor().provideConnection(catchErrorsBehind);
-        }
-        await work(transaction);
-      });
+      await builder.execute(work);
     } finally {
       stopCatching();
     }

@@ -1,7 +1,7 @@
 // Transactions on the package `pg`, which is also below Drizzle and Kysely.
 //
 // When the server ends a session, a `pg` client emits `error`. A pool does not listen while the client is checked out,
-// so without a listener of ours, the option `idleTimeout` would end the process.
+// so without a listener of ours, that would end the process.
 import { type PostgresClient, databaseOf } from "../stores/postgres/database.js";
 import { openBlocks } from "./enclosing.js";
 import { RolledBackError, notingCommit } from "./endings.js";
@@ -34,6 +34,9 @@ const IDLE = "I";
 
 /** The clients on which a fenced transaction is in progress. Its `BEGIN` may not have been answered yet. */
 const taken = new WeakSet<PgClient>();
+
+/** What was found behind each connection of Kysely, so that a client is asked only once. */
+const connections = new WeakMap<KyselyConnection, PgConnection | undefined>();
 
 /** @internal */
 export function alreadyOpen(): TypeError {
@@ -150,7 +153,7 @@ export function listenToErrors(client: PgClient | undefined): () => void {
  * @internal
  */
 export async function catchErrorsBehind(kysely: KyselyConnection): Promise<() => void> {
-  const connection = kysely.constructor.name === "PostgresConnection" ? await pgConnectionOf(kysely) : undefined;
+  const connection = await pgConnectionOf(kysely);
   if (typeof connection?.emit !== "function") return () => {};
 
   const { emit } = connection;
@@ -171,24 +174,46 @@ export async function catchErrorsBehind(kysely: KyselyConnection): Promise<() =>
 }
 
 async function pgConnectionOf(kysely: KyselyConnection): Promise<PgConnection | undefined> {
+  // Another dialect's connection may send whatever it is given.
+  if (kysely.constructor.name !== "PostgresConnection") return undefined;
+
+  if (!connections.has(kysely)) connections.set(kysely, await askForConnection(kysely));
+  return connections.get(kysely);
+}
+
+/** Runs a custom query that sends nothing. Resolves to `undefined` if the client does not take such queries. */
+async function askForConnection(kysely: KyselyConnection): Promise<PgConnection | undefined> {
   let connection: PgConnection | undefined;
   let finish!: (result: object) => void;
+  const receive = (given: PgConnection | undefined) => {
+    connection ??= given;
+    query.callback();
+  };
 
   // Kysely awaits what the client returns, which is this query itself.
   const query = Object.assign(new Promise((resolve) => (finish = resolve)), {
     text: "",
-    /** Set by a client with a `query_timeout`, to clear its timer. */
-    callback: undefined as (() => void) | undefined,
+    /** A client with a `query_timeout` wraps it, to clear its timer. */
+    callback: () => finish({ rows: [] }),
     submit(given: PgConnection): Error {
-      connection = given;
+      receive(given);
       return new Error("this query sends nothing");
     },
-    handleError(): void {
-      query.callback?.();
-      finish({ rows: [] });
-    },
+    /** With `pipeline: true`, the client refuses the query, and calls only this. */
+    handleError: (_: Error, given?: PgConnection) => receive(given),
+
+    // `pg-native` needs these, and submits the query to the client itself.
+    state: "end",
+    once() {},
+    emit() {},
   });
 
-  await kysely.executeQuery({ sql: query, parameters: [] });
+  // The connection's own `executeQuery` would pass the query to the application's `log`.
+  const { executeQuery } = Object.getPrototypeOf(kysely) as KyselyConnection;
+  try {
+    await executeQuery.call(kysely, { sql: query, parameters: [] });
+  } catch {
+    // If the connection is at fault, `BEGIN` reports that.
+  }
   return connection;
 }

@@ -302,9 +302,7 @@ const CASES = {
   async "a failed commit says whether it may have taken effect"({ client, db, holder }) {
     const lease = await holder(1);
     const commitWith = (statement) =>
-      lease.fenced(db, { idleTimeout: 600_000 }, (transaction) =>
-        client.sql(transaction, `INSERT INTO at_commit VALUES ('${statement}')`),
-      );
+      lease.fenced(db, (transaction) => client.sql(transaction, `INSERT INTO at_commit VALUES ('${statement}')`));
     const raising = (state) => `DO $x$ BEGIN RAISE SQLSTATE ''${state}''; END $x$`;
 
     // The last three are a trigger's own.

@@ -8,9 +8,6 @@ import { deferred, intercepted, quiet, until } from "../behaviour/helpers.mjs";
 import { skipper } from "../skip-time.mjs";
 import { AT_MOST, TTL, admin, counter, hasWaiter, isPending, managerOf, never, standIn } from "./database.mjs";
 
-/** With this option, Tenure also handles the `error` of the `pg` client behind Kysely. */
-const SURVIVING = { idleTimeout: 600_000 };
-
 /**
  * What can go wrong around one call, what its caller must be told, and whether the database then has its write.
  *
@@ -55,7 +52,7 @@ function depositWith(fault, { client, db, name, increment }, t) {
   const { locks, warnings } = managerOf(t, { ...store, ask });
 
   const deposit = () => {
-    const call = locks.fenced(name, db, SURVIVING, async (transaction, lease) => {
+    const call = locks.fenced(name, db, async (transaction, lease) => {
       const [{ backend }] = await client.sql(transaction, "SELECT pg_backend_pid() AS backend");
       await pending.inside?.({ store, name, lease, backend });
       await increment(transaction);
@@ -144,7 +141,7 @@ export const OUTCOMES = {
     const { locks, store } = managerOf(t);
     const request = locks.request(name, async (lease) => {
       await lease.fenced(db, increment);
-      await lease.fenced(db, SURVIVING, async (transaction) => {
+      await lease.fenced(db, async (transaction) => {
         lose(store, name);
         await increment(transaction);
         standIn.fault = "after";
