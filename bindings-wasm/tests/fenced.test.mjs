@@ -145,7 +145,7 @@ test("a client's own rollback in the block is no success", limit, async (t) => {
   const lease = await (await counter(t)).holder(1);
   for (const kind of ["Knex", "postgres.js", "Drizzle"]) {
     const call = lease.fenced(open(t, kind), async (transaction) => void (await transaction.rollback()));
-    await assert.rejects(call, Error, kind);
+    await assert.rejects(call, kind === "Knex" ? /lock ".*the block rolled it back, or/ : Error, kind);
   }
 });
 

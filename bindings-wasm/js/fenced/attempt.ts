@@ -7,7 +7,7 @@ import { run } from "../stores/converse.js";
 import type { CommitState } from "./caller.js";
 import type { Client } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
-import { AfterCommitError, RolledBackError } from "./endings.js";
+import { AfterCommitError, RolledBackError, reportsRollback } from "./endings.js";
 import { sqlStateOf } from "./sqlstate.js";
 
 /** The outcomes that are no failure. @internal */
@@ -166,6 +166,10 @@ export class Attempt {
     const error = this.#transactionError?.error;
     if (!this.#isRepeated) {
       if (error instanceof RolledBackError) return new Error(this.#about(error.message));
+      // In the application's own function, such an error may come from another transaction.
+      if (!this.#client.isApplicationCode && reportsRollback(error)) {
+        return new Error(this.#about(new RolledBackError().message), { cause: error });
+      }
       if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
     }
 
@@ -182,6 +186,7 @@ export class Attempt {
   /** Returns the error for a transaction that the client has ended before the dialect asked for that. */
   #earlyEnd(): unknown {
     const error = this.#transactionError?.error;
+    if (error instanceof RolledBackError) return new Error(this.#about(error.message));
     if (this.#transactionError) return error instanceof AfterCommitError ? error.cause : error;
     return this.#conversation && !this.#isRepeated ? new Error(this.#about(ENDED_EARLY)) : new TypeError(NOT_ONCE);
   }

@@ -236,9 +236,10 @@ const CASES = {
       stray = failLater().catch(() => {});
     });
 
-    const [{ status }] = await Promise.allSettled([call]);
+    const [{ status, reason }] = await Promise.allSettled([call]);
     await stray;
     assert.equal(await total(), status === "fulfilled" ? 1 : 0);
+    assert.notEqual(reason?.name, "CommitUnknownError");
   },
 
   async "a block that ends its transaction is no success"({ client, db, holder, increment, total }) {
