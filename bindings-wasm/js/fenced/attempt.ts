@@ -20,10 +20,12 @@ export interface AttemptOwner {
   /** Runs the user's block. `id` is PostgreSQL's ID of the transaction. */
   runBlock(transaction: unknown, id: number): Promise<void>;
   warn(message: string): void;
+  /** Receives an error that may be the install's own, or may have followed its commit. */
+  doubtInstall(error: unknown): void;
 }
 
-/** Anything can be thrown, even `undefined`. */
-interface Thrown {
+/** Anything can be thrown, even `undefined`. @internal */
+export interface Thrown {
   readonly error: unknown;
 }
 
@@ -36,6 +38,8 @@ const REPEATED =
   "transaction is unknown: read the data before you repeat the work";
 
 const NOT_GIVEN_BACK = "a transaction of fenced() has committed, but the client failed to give its connection back";
+
+const FAILED_AFTER_INSTALL = "runTransaction failed at the end of the transaction that installs the token";
 
 const ENDED_EARLY =
   "the client ended the fenced transaction before its block did, and later statements were not fenced: let the " +
@@ -52,6 +56,7 @@ export class Attempt {
   #conversation: Promise<Continuation> | undefined;
   #isCommitting = false;
   #isRepeated = false;
+  #isCommitHidden = false;
   #commitState: CommitState = "notCommitted";
   /** Whether the client has ended the transaction. After a disconnect, some do that while the block runs. */
   #hasEnded = false;
@@ -85,6 +90,11 @@ export class Attempt {
     if (!next || !this.#isCommitting) throw this.#earlyEnd();
 
     const error = this.#transactionError?.error;
+    if (next.kind === "commitAndContinue" && this.#client.isApplicationCode && !this.#isRepeated) {
+      if (this.#transactionError) this.#reportAfterInstall(error);
+      return next;
+    }
+
     const hasCommitted = !this.#transactionError || error instanceof AfterCommitError;
     if (!hasCommitted || this.#isRepeated) throw next.kind === "commit" ? this.#commitError() : this.#earlyEnd();
 
@@ -100,6 +110,7 @@ export class Attempt {
       throw new TypeError(NOT_ONCE);
     }
 
+    this.#isCommitHidden = this.#client.hidesCommit?.(transaction) ?? false;
     this.#conversation = this.#converse(transaction);
     const next = await this.#conversation;
     if (next.kind === "rollBackAndContinue") throw new Error("the fence's check is repeated in a new transaction");
@@ -170,11 +181,30 @@ export class Attempt {
       if (!this.#client.isApplicationCode && reportsRollback(error)) {
         return new Error(this.#about(new RolledBackError().message), { cause: error });
       }
-      if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) return error;
+      if (!wasm().fenced_commit_is_unknown(sqlStateOf(error))) {
+        // Either the server's refusal or a hook's own error. The caller gets both as they are, but only one has committed.
+        if (this.#isCommitHidden) this.#commitState = "unknown";
+        return error;
+      }
     }
 
     this.#commitState = "unknown";
     return new CommitUnknownError(this.#about(this.#isRepeated ? REPEATED : COMMIT_UNKNOWN), { cause: error });
+  }
+
+  /**
+   * Handles an error of `runTransaction` at the end of the install. A hook's error is not passed on, because it would tell
+   * the caller that the block has committed. Going on is safe: the next check fails unless the token is installed.
+   */
+  #reportAfterInstall(error: unknown): void {
+    // The next check explains that the function does not commit.
+    if (error instanceof RolledBackError) return;
+
+    const hasCommitted = error instanceof AfterCommitError;
+    if (!hasCommitted && !this.#isCommitHidden) throw error;
+
+    if (!hasCommitted) this.#owner.doubtInstall(error);
+    this.#owner.warn(this.#about(`${FAILED_AFTER_INSTALL}: ${messageOf(hasCommitted ? error.cause : error)}`));
   }
 
   /** Only an error of the application's own code, such as its after-commit hook, is passed on. */

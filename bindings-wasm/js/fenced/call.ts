@@ -4,7 +4,7 @@ import { clock } from "../clock.js";
 import type { FenceOffer, FencedProgress, Stage } from "../generated/types.js";
 import type { Micros } from "../vocabulary.js";
 import type { Block, Settings } from "./arguments.js";
-import { Attempt, type AttemptOwner, type Continuation } from "./attempt.js";
+import { Attempt, type AttemptOwner, type Continuation, type Thrown } from "./attempt.js";
 import type { Caller } from "./caller.js";
 import type { Client } from "./clients.js";
 import { type OpenBlock, runInside } from "./enclosing.js";
@@ -28,6 +28,8 @@ export class Call {
   readonly #place: Place;
   readonly #observer: Observer | undefined;
   #result: unknown;
+  /** An error of the client after which the token may or may not be installed. */
+  #installError: Thrown | undefined;
   #hasBlockBegun = false;
   #hasEnded = false;
   #isAbandoned = false;
@@ -88,6 +90,10 @@ export class Call {
         next = await this.#attempt(next.progress, block);
       }
       return this.#result;
+    } catch (error) {
+      // The check takes a token that is missing after its install for a misuse.
+      const hasInstallFailed = error instanceof TypeError && !this.#hasBlockBegun;
+      throw hasInstallFailed && this.#installError ? this.#installError.error : error;
     } finally {
       this.#queue.leave(this.#place);
       this.#observer?.ended();
@@ -116,6 +122,9 @@ export class Call {
       },
       runBlock: (transaction, id) => this.#runBlock(block, transaction, id),
       warn: (message) => this.#caller.warn(message),
+      doubtInstall: (error) => {
+        this.#installError = { error };
+      },
     };
     const client = this.#observer?.watch(this.#client, progress.stage) ?? this.#client;
     const attempt = new Attempt(client, question, owner);

@@ -10,6 +10,7 @@ import {
   alreadyOpen,
   catchErrorsBehind,
   confirmingCommit,
+  isWatchable,
   listenToErrors,
   onIdleClient,
   pgTransaction,
@@ -34,6 +35,8 @@ export interface Client {
   readonly mayBeSingle?: boolean;
   /** Whether `transaction` is the application's own function. */
   readonly isApplicationCode?: boolean;
+  /** Whether an error that follows the commit of this transaction cannot be told from a failure of the commit. */
+  hidesCommit?(transaction: any): boolean;
 }
 
 const PLACEHOLDER = /\$\d/g;
@@ -72,17 +75,22 @@ function custom(functions: any, options: FencedOptions): Client {
     pool: functions,
     mayBeSingle: true,
     isApplicationCode: true,
+    hidesCommit: (transaction) => !pgClientIn(transaction),
     transaction: (work) =>
       confirmingCommit((watch) => {
         const watchedWork = (transaction: any) => {
-          // TypeORM and Sequelize keep their `pg` client there.
-          watch(transaction?.queryRunner?.databaseConnection ?? transaction?.connection);
+          watch(pgClientIn(transaction));
           return work(transaction);
         };
         return functions.runTransaction(watchedWork, options.transaction);
       }),
     query: (transaction, text, values) => functions.runQuery(transaction, text, values),
   };
+}
+
+/** Looks at the transaction itself, and where TypeORM and Sequelize keep their `pg` client. */
+function pgClientIn(transaction: any): PgClient | undefined {
+  return [transaction, transaction?.queryRunner?.databaseConnection, transaction?.connection].find(isWatchable);
 }
 
 function pgPool(pool: any, options: FencedOptions): Client {

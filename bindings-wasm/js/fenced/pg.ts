@@ -96,9 +96,11 @@ export async function confirmingCommit(
   await notingCommit(async (committed) => {
     try {
       await transaction((client) => {
-        connection = typeof client?.connection?.off === "function" ? client.connection : undefined;
-        connection?.on("commandComplete", onComplete);
-        connection?.on("readyForQuery", onReady);
+        if (connection || !isWatchable(client)) return;
+
+        connection = client.connection;
+        connection.on("commandComplete", onComplete);
+        connection.on("readyForQuery", onReady);
       });
     } finally {
       connection?.off("commandComplete", onComplete);
@@ -108,6 +110,11 @@ export async function confirmingCommit(
   });
 
   if (finalTag === "ROLLBACK") throw new RolledBackError();
+}
+
+/** Whether `client` is a `pg` client whose messages from the server can be watched. @internal */
+export function isWatchable(client: any): client is PgClient & { connection: PgConnection } {
+  return typeof client?.connection?.off === "function" && typeof client.connection.sync === "function";
 }
 
 /** Runs `work` between `begin` and `COMMIT`. Calls `onBroken` if the client may still be in the transaction. @internal */

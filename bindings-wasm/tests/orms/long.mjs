@@ -131,6 +131,20 @@ test("Prisma's timeout is the call's, else the client's, else 5 s", limit, async
   }
 });
 
+test("a TypeORM subscriber that fails after every commit does not keep the block from running", limit, async (t) => {
+  const dataSource = await openTypeOrm(url, 2);
+  t.after(() => dataSource.destroy());
+  const [{ name, total }, { locks, warnings }] = [await counter(t), managerOf(t)];
+  const own = new Error("the hook's own");
+  dataSource.subscribers.push({ afterTransactionCommit: () => Promise.reject(own) });
+
+  const call = locks.fenced(name, forTypeOrm(dataSource), (manager) =>
+    manager.query(`UPDATE counters SET total = 1 WHERE name = '${name}'`),
+  );
+  await assert.rejects(call, (error) => error === own);
+  assert.deepEqual([await total(), warnings.length], [1, 1]);
+});
+
 test("the error of an after-commit hook is passed on, and the commit is counted", limit, async (t) => {
   const sequelize = new Sequelize(url, { logging: false });
   t.after(() => sequelize.close());
