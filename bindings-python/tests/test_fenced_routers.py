@@ -43,6 +43,21 @@ def model(databases):
     return {name: define(name, table) for name, table in tables.items()}
 
 
+@pytest.fixture(scope="module")
+def entry_model(model):
+    """Each row of `counters` is also an entry that belongs to its counter."""
+
+    class Entry(models.Model):
+        total = models.IntegerField(primary_key=True)
+        counter = models.ForeignKey(model["Counter"], models.DO_NOTHING, db_column="name")
+
+        class Meta:
+            app_label = "routed"
+            db_table = "counters"
+
+    return Entry
+
+
 @pytest.fixture(params=["postgres", "mysql", "sqlite"])
 def primary(request, databases, name):
     databases[request.param].add_counter(name)
@@ -130,3 +145,28 @@ def test_the_database_cache_keeps_its_route(block, primary, replica, name):
 
     with block():
         assert cache.get(name) is None
+
+
+def test_objects_from_inside_and_outside_the_block_can_be_related(block, model, entry_model, name):
+    counters = model["Counter"].objects
+    early = counters.get(name=name)
+    with block():
+        (entry,) = early.entry_set.all()
+        entry.counter = early
+        late = counters.get(name=name)
+    assert [entry.counter for entry in late.entry_set.all()] == [late]
+
+
+def test_other_relations_stay_refused(block, model, entry_model, name, monkeypatch):
+    counters = model["Counter"].objects
+    early, unrelated = counters.get(name=name), counters.get(name=name)
+    unrelated._state.db = "pgbouncer"
+
+    with block():
+        entry = entry_model.objects.get(counter=name)
+        with pytest.raises(ValueError, match="router prevents this relation"):
+            entry.counter = unrelated
+
+        monkeypatch.setattr(Router, "allow_relation", lambda *_: False, raising=False)
+        with pytest.raises(ValueError, match="router prevents this relation"):
+            entry.counter = early

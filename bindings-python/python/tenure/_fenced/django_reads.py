@@ -18,6 +18,9 @@ _Blocks = dict[str, dict[str, bool]]
 # Django keeps its connections in the same kind of object, so both have the same scope.
 _local = Local(thread_critical=True)
 
+# The pairs of aliases of which one was read instead of the other. Objects outlive their block.
+_substituted: set[frozenset[str]] = set()
+
 
 @contextlib.contextmanager
 def reading_from(alias: str) -> Iterator[None]:
@@ -38,7 +41,7 @@ def reading_from(alias: str) -> Iterator[None]:
 
 
 class _FencedReads:
-    """A router that precedes the application's. It has no opinion outside a fenced block."""
+    """A router that precedes the application's. It routes nothing outside a fenced block."""
 
     def db_for_read(self, model: Any, **hints: object) -> str | None:  # noqa: ANN401
         blocks: _Blocks | None = getattr(_local, "blocks", None)
@@ -52,6 +55,18 @@ class _FencedReads:
             return _route(blocks, model, hints)
         finally:
             _local.blocks = blocks
+
+    def allow_relation(self, first: Any, second: Any, **hints: object) -> bool | None:  # noqa: ANN401
+        """Django's default would refuse to relate objects from inside and outside a block."""
+        if frozenset((first._state.db, second._state.db)) not in _substituted:
+            return None
+
+        for other in router.routers:
+            if other is not self and hasattr(other, "allow_relation"):
+                verdict: bool | None = other.allow_relation(first, second, **hints)
+                if verdict is not None:
+                    return verdict
+        return True
 
 
 _ROUTER = _FencedReads()
@@ -70,7 +85,11 @@ def _route(blocks: _Blocks, model: Any, hints: dict[str, object]) -> str:  # noq
     tables, table = blocks[for_write], model._meta.db_table
     if table not in tables:
         tables[table] = _has_table(connections[for_write], table)
-    return for_write if tables[table] else for_read
+    if not tables[table]:
+        return for_read
+
+    _substituted.add(frozenset((for_read, for_write)))
+    return for_write
 
 
 def _has_table(connection: Any, table: str) -> bool:  # noqa: ANN401
