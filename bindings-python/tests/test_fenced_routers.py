@@ -1,7 +1,9 @@
 """Where Django reads from during a fenced block, in a project with a router."""
 
 import contextlib
+import re
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import django.db
 import pytest
@@ -9,7 +11,9 @@ from django.core.cache.backends.db import DatabaseCache
 from django.core.management import call_command
 from django.db import connections, models, router
 from django.test import override_settings
-from django.test.utils import CaptureQueriesContext
+
+from tenure._fenced import django_reads
+from tenure.testing import ExplorationError, explore_pauses
 
 
 class Router:
@@ -119,12 +123,13 @@ def test_other_models_and_threads_keep_their_routes(block, model, primary, repli
 def test_a_table_that_only_the_other_database_has_is_read_there(
     block, model, primary, replica, name
 ):
+    has_table = django_reads._has_table
     replica.sql("CREATE TABLE reports AS SELECT * FROM counters")
     try:
-        with block(), CaptureQueriesContext(connections[primary.alias]) as queries:
+        with block(), mock.patch.object(django_reads, "_has_table", wraps=has_table) as search:
             for _ in range(3):
                 assert model["Report"].objects.get(name=name).total == 0
-            assert len(queries) == 1
+            assert search.call_count == 1
             model["Counter"].objects.filter(name=name).update(total=1)
     finally:
         replica.sql("DROP TABLE reports")
@@ -170,3 +175,23 @@ def test_other_relations_stay_refused(block, model, entry_model, name, monkeypat
         monkeypatch.setattr(Router, "allow_relation", lambda *_: False, raising=False)
         with pytest.raises(ValueError, match="router prevents this relation"):
             entry.counter = early
+
+
+def test_an_exploration_has_no_points_at_the_search_for_a_table(model, primary, replica, name):
+    def read(store):
+        with store.lock(name).fenced(connections[primary.alias]):
+            model["Counter"].objects.get(name=name)
+
+    verdicts = iter([True, False])
+    with pytest.raises(ExplorationError, match="it returned False") as found:
+        explore_pauses(
+            setup=lambda: None,
+            work=read,
+            check=lambda *_: next(verdicts),
+            database=connections[primary.alias],
+            replay="3.9.unaware",
+        )
+
+    points = re.findall(r"B passes point \d+: (.*)", str(found.value))
+    assert len(points) == 2
+    assert all("total" in point for point in points)

@@ -95,14 +95,21 @@ def _route(blocks: _Blocks, model: Any, hints: dict[str, object]) -> str:  # noq
 def _has_table(connection: Any, table: str) -> bool:  # noqa: ANN401
     """Let the server resolve the name, because Django's list of tables omits other schemas."""
     name = connection.ops.quote_name(table)
-    with connection.cursor() as cursor:
+    connection.validate_no_broken_transaction()
+
+    with connection.cursor() as wrapper:
+        # Django's hooks, and so `explore_pauses`, would take the statement for the application's.
+        cursor = wrapper.cursor
+
         # A failed statement would end PostgreSQL's transaction.
         if connection.vendor == "postgresql":
-            cursor.execute("SELECT to_regclass(%s) IS NOT NULL", [name])
-            return bool(cursor.fetchone()[0])
+            with connection.wrap_database_errors:
+                cursor.execute("SELECT to_regclass(%s) IS NOT NULL", [name])
+                return bool(cursor.fetchone()[0])
 
         try:
-            cursor.execute(f"SELECT 1 FROM {name} WHERE 0 = 1")
+            with connection.wrap_database_errors:
+                cursor.execute(f"SELECT 1 FROM {name} WHERE 0 = 1")
         except DatabaseError as error:
             code = error.args[0] if error.args else None
             if code in _MYSQL_NO_TABLE or str(code).startswith("no such table"):
