@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import functools
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from sqlalchemy import inspect, select, tuple_
-from sqlalchemy.orm import InstanceState, Mapper, RelationshipProperty, Session, joinedload, undefer
-from sqlalchemy.orm.interfaces import ORMOption
+from sqlalchemy import inspect, tuple_
+from sqlalchemy.orm import InstanceState, Mapper, Query, Session, joinedload, undefer
+
+from .sqlalchemy_gone import restore
+from .sqlalchemy_options import LoadOptions, is_from_own_join, options_of
 
 # Drivers and servers accept 32,766 parameters in a statement, or more.
 _MAX_PARAMETERS = 10_000
@@ -16,15 +19,7 @@ _MAX_PARAMETERS = 10_000
 # These relationships are queries, and hold no objects.
 _NEVER_LOADED = ("dynamic", "write_only")
 
-
-_States = list[InstanceState[Any]]
-
-
-class _Loaded(NamedTuple):
-    # The reference keeps the object in the session.
-    instance: object
-    state: InstanceState[Any]
-    attributes: frozenset[str]
+_QUERY_EXPRESSION = ("query_expression", True)
 
 
 class LoadedObjects:
@@ -33,50 +28,66 @@ class LoadedObjects:
     def __init__(self, session: Session) -> None:
         self._objects = _objects_of(session)
 
-        # The attributes that all the targets of each relationship have.
-        self._of_targets: dict[RelationshipProperty[Any], frozenset[str]] = {}
-        for relationship, owners in _by_relationship(self._objects.values()).items():
-            if targets := _targets(relationship, owners):
-                loaded = [frozenset(target.dict) for target in targets]
-                self._of_targets[relationship] = frozenset.intersection(*loaded)
-
     def reload(self, session: Session) -> None:
-        """Load it again, with one query for each class and for each loaded relationship."""
+        """Load the columns by class, and the rest by class and by the options that loaded it."""
         # The session's hooks may have loaded more since.
-        by_class: defaultdict[Mapper[Any], list[_Loaded]] = defaultdict(list)
-        for state, present in _objects_of(session).items():
-            by_class[state.mapper].append(self._objects.get(state, present))
-
-        classes = {it: members for it, members in by_class.items() if _is_fenced(session, it)}
-        objects = [each for members in classes.values() for each in members]
+        known = {state: self._objects.get(state, it) for state, it in _objects_of(session).items()}
+        objects = [each for each in known.values() if _is_fenced(session, each.state.mapper)]
+        deferred = {column for each in objects for column in _deferred_columns(each)}
 
         for each in objects:
             session.expire(each.instance)
-        for mapper, members in classes.items():
-            _load_columns(session, mapper, members)
-        self._load_relationships(session, [each for each in objects if not each.state.expired])
+        _load_columns(session, objects, deferred)
 
-    def _load_relationships(self, session: Session, objects: list[_Loaded]) -> None:
-        """A new target gets the relationships that the earlier targets had."""
-        seen = {each.state for each in objects}
-        while objects:
-            arrivals = []
-            for relationship, owners in _by_relationship(objects).items():
-                _load_relationship(session, relationship, owners)
+        uncertain = []
+        for group in _groups(session, [each for each in objects if not each.state.expired]):
+            uncertain += _load_group(session, group)
 
-                attributes = self._of_targets.get(relationship, frozenset())
-                new = _targets(relationship, owners) - seen
-                arrivals += [_Loaded(state.obj(), state, attributes) for state in new]
-                seen |= new
-            objects = arrivals
+        arrivals = [each for state, each in _objects_of(session).items() if state not in known]
+        _load_columns(session, [it for it in arrivals if _lacks_columns(it, deferred)], deferred)
+
+        # These come last, because any query may fill in what is missing.
+        for each, key in uncertain:
+            if _has_grown(each, key):
+                session.expire(each.instance, [key])
+        for each in objects:
+            if each.state.expired:
+                restore(session, each.state, each.values, each.targets)
+
+
+class _Loaded(NamedTuple):
+    # The reference keeps the object in the session.
+    instance: object
+    state: InstanceState[Any]
+    values: dict[str, object]
+    # The objects in each loaded relationship.
+    targets: dict[str, list[object]]
+
+
+class _Group(NamedTuple):
+    """Objects that were loaded alike."""
+
+    mapper: Mapper[Any]
+    options: LoadOptions
+    members: list[_Loaded]
 
 
 def _objects_of(session: Session) -> dict[InstanceState[Any], _Loaded]:
     objects = {}
     for instance in session.identity_map.values():
         state: Any = inspect(instance)
-        objects[state] = _Loaded(instance, state, frozenset(state.dict))
+        targets = {
+            relationship.key: _targets(state, relationship.key)
+            for relationship in state.mapper.relationships
+            if relationship.key in state.dict and relationship.lazy not in _NEVER_LOADED
+        }
+        objects[state] = _Loaded(instance, state, dict(state.dict), targets)
     return objects
+
+
+def _targets(state: InstanceState[Any], key: str) -> list[object]:
+    """Return the related objects, without loading any."""
+    return [target for target in state.attrs[key].history.non_deleted() if target is not None]
 
 
 def _is_fenced(session: Session, mapper: Mapper[Any]) -> bool:
@@ -84,68 +95,91 @@ def _is_fenced(session: Session, mapper: Mapper[Any]) -> bool:
     return session.get_bind(mapper) is session.get_bind()
 
 
-def _load_columns(session: Session, mapper: Mapper[Any], objects: Sequence[_Loaded]) -> None:
-    loaded = frozenset().union(*(each.attributes for each in objects))
-    deferred = [it for it in mapper.column_attrs if it.deferred and it.key in loaded]
-    options = [undefer(getattr(mapper.class_, it.key)) for it in deferred]
-    _load(session, mapper, [each.state for each in objects], options)
+def _deferred_columns(loaded: _Loaded) -> list[object]:
+    columns = loaded.state.mapper.column_attrs
+    return [it for it in columns if it.deferred and it.key in loaded.values]
 
+
+def _lacks_columns(loaded: _Loaded, deferred: set[object]) -> bool:
+    missing = [it for it in loaded.state.mapper.column_attrs if it.key not in loaded.values]
+    columns = [it for it in missing if _QUERY_EXPRESSION not in it.strategy_key]
+    return any(not it.deferred or it in deferred for it in columns)
+
+
+def _load_columns(session: Session, objects: Iterable[_Loaded], deferred: set[object]) -> None:
+    """Load the ordinary columns, and those of `deferred`."""
+    by_class = defaultdict(list)
     for each in objects:
-        if each.state.expired:
-            _restore_identity(each)
+        by_class[each.state.mapper].append(each)
+
+    for mapper, members in by_class.items():
+        keys = [it.key for it in mapper.column_attrs if it in deferred]
+        options = [undefer(getattr(mapper.class_, key)) for key in keys]
+        _load(session.query(mapper).enable_eagerloads(False).options(*options), members)
 
 
-def _restore_identity(gone: _Loaded) -> None:
-    """An object whose row is gone stays expired, so that `get` notices. Its key is still true."""
-    mapper = gone.state.mapper
-    for column, value in zip(mapper.primary_key, gone.state.identity or ()):
-        gone.state.dict[mapper.get_property_by_column(column).key] = value
+def _optional_keys(loaded: _Loaded) -> list[str]:
+    """Return the loaded attributes whose values depend on a query's options."""
+    columns = [it for it in loaded.state.mapper.column_attrs if it.key in loaded.values]
+    return [*loaded.targets, *(it.key for it in columns if _QUERY_EXPRESSION in it.strategy_key)]
 
 
-def _by_relationship(objects: Iterable[_Loaded]) -> dict[RelationshipProperty[Any], _States]:
-    """Return the objects that have, or are to have, each relationship loaded."""
-    owners = defaultdict(list)
+def _groups(session: Session, objects: Iterable[_Loaded]) -> Iterable[_Group]:
+    can_query = functools.partial(_is_fenced, session)
+    groups: dict[Hashable, _Group] = {}
     for each in objects:
-        for relationship in each.state.mapper.relationships:
-            if relationship.key in each.attributes and relationship.lazy not in _NEVER_LOADED:
-                owners[relationship].append(each.state)
-    return owners
+        if _optional_keys(each):
+            mapper, options = each.state.mapper, options_of(each.state, can_query)
+            group = groups.setdefault((mapper, options.key()), _Group(mapper, options, []))
+            group.members.append(each)
+    return groups.values()
 
 
-def _targets(relationship: RelationshipProperty[Any], owners: _States) -> set[InstanceState[Any]]:
-    """Return the related objects, without loading any."""
-    histories = [owner.attrs[relationship.key].history for owner in owners]
-    targets: list[Any] = [target for history in histories for target in history.non_deleted()]
-    return {inspect(target) for target in targets if target is not None}
+def _load_group(session: Session, group: _Group) -> list[tuple[_Loaded, str]]:
+    """Load relationships and expressions. Return the relationships that may have lost a filter."""
+    mapper, options, members = group
+    # The query of another group may have loaded them, with its own options.
+    for each in members:
+        session.expire(each.instance, _optional_keys(each))
+
+    query = session.query(mapper).options(*options.criteria)
+    repeated: Any = query.options(*options.loaders)
+    _load(repeated if options.path is None else repeated._with_current_path(options.path), members)
+
+    relationships = [(each, key) for each in members for key in each.targets]
+    uncertain = [(each, key) for each, key in relationships if not _is_exact(each, key, options)]
+
+    for relationship in mapper.relationships:
+        key = relationship.key
+        missing = [each for each in members if key in each.targets and key not in each.state.dict]
+        if missing and _is_fenced(session, relationship.mapper):
+            _load(query.options(joinedload(getattr(mapper.class_, key))), missing)
+    return uncertain
 
 
-def _load_relationship(
-    session: Session, relationship: RelationshipProperty[Any], owners: _States
-) -> None:
-    if not _is_fenced(session, relationship.mapper):
-        return
+def _is_exact(loaded: _Loaded, key: str, options: LoadOptions) -> bool:
+    """Return whether `options` have just loaded a relationship as it was first loaded."""
+    if not options.is_complete or key not in loaded.state.dict:
+        return False
 
-    mapper, key = relationship.parent, relationship.key
-    # The mapping may have made an earlier query load it.
-    missing = [owner for owner in owners if key not in owner.dict]
-    _load(session, mapper, missing, [joinedload(getattr(mapper.class_, key))])
+    relationship = loaded.state.mapper.relationships[key]
+    targets: list[Any] = [inspect(target) for target in loaded.targets[key]]
+    return not any(is_from_own_join(loaded.state, relationship, target) for target in targets)
 
 
-def _load(
-    session: Session,
-    mapper: Mapper[Any],
-    states: _States,
-    options: Iterable[ORMOption],
-) -> None:
-    """Query the rows of `states`, which fills in their missing attributes."""
-    columns = mapper.primary_key
+def _has_grown(loaded: _Loaded, key: str) -> bool:
+    earlier = {id(target) for target in loaded.targets[key]}
+    return any(id(target) not in earlier for target in _targets(loaded.state, key))
+
+
+def _load(query: Query[Any], objects: Sequence[_Loaded]) -> None:
+    """Query the rows of `objects`, which have one class. That fills in their missing attributes."""
+    columns = objects[0].state.mapper.primary_key
     is_composite = len(columns) > 1
     key = tuple_(*columns) if is_composite else columns[0]
-    identities: list[Any] = [state.identity for state in states]
+    identities: list[Any] = [each.state.identity for each in objects]
     values = identities if is_composite else [value for (value,) in identities]
 
     size = _MAX_PARAMETERS // len(columns)
     for start in range(0, len(values), size):
-        statement = select(mapper).where(key.in_(values[start : start + size])).options(*options)
-        # The class may define equality, or have no hash.
-        session.scalars(statement).unique(id).all()
+        query.filter(key.in_(values[start : start + size])).all()
