@@ -288,8 +288,30 @@ async def test_a_filter_that_cannot_be_repeated_is_not_widened(client, memory, n
             assert "members" not in vars(team)
 
 
+LATER_LOADS = {
+    "refresh": lambda session, user: session.refresh(user, ["orders"]),
+    "access": lambda session, user: session.run_sync(lambda _: user.orders),
+    "query": lambda session, _: session.scalar(
+        select(User).filter_by(id=1).options(orm.selectinload(User.orders))
+    ),
+}
+
+
+@pytest.mark.parametrize("kind", LATER_LOADS)
 @case(["session-asyncpg"])
-async def test_a_relationship_that_was_loaded_later_is_kept_unless_it_grows(client, memory, name):
+async def test_a_relationship_that_was_loaded_later_gets_new_objects(client, memory, name, kind):
+    async with await new_session(client) as session:
+        user = await session.get(User, 1, options=[orm.with_loader_criteria(Order, Order.id < 10)])
+        await LATER_LOADS[kind](session, user)
+        await session.commit()
+        client.database.sql("INSERT INTO reload_orders VALUES (2, 1), (11, 1)")
+
+        async with memory.lock(name).fenced(session):
+            assert ids(user.orders) == [1, 2]
+
+
+@case(["session-asyncpg"])
+async def test_a_filter_that_was_applied_later_is_not_widened(client, memory, name):
     async with await new_session(client) as session:
         client.database.sql("INSERT INTO reload_orders VALUES (2, 2), (11, 2)")
         whole, filtered = await session.get(User, 1), await session.get(User, 2)

@@ -67,6 +67,20 @@ def is_from_own_join(
     return not any(part.strategy == _JOINED for loader in loaders for part in loader.context)
 
 
+def has_another_filter(owner: InstanceState[Any], target: InstanceState[Any]) -> bool:
+    """Return whether the query that loaded `target` had a filter that the owner's query lacked."""
+    return not _filters_of(target) <= _filters_of(owner)
+
+
+def _filters_of(state: InstanceState[Any]) -> set[Hashable]:
+    def is_filter(option: object) -> bool:
+        if not isinstance(option, Load):
+            return True
+        return any(part._extra_criteria for part in option.context)
+
+    return {_key_of(option) for option in state.load_options if is_filter(option)}
+
+
 def _stands_alone(loader: Load, can_query: Callable[[Mapper[Any]], bool]) -> bool:
     """Return whether `loader` means the same without the joins and other rows of its query."""
     parts: Any = loader.context

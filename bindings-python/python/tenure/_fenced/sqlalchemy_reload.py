@@ -11,7 +11,7 @@ from sqlalchemy import inspect, tuple_
 from sqlalchemy.orm import InstanceState, Mapper, Query, Session, joinedload, undefer
 
 from .sqlalchemy_gone import restore
-from .sqlalchemy_options import LoadOptions, is_from_own_join, options_of
+from .sqlalchemy_options import LoadOptions, has_another_filter, is_from_own_join, options_of
 
 # Drivers and servers accept 32,766 parameters in a statement, or more.
 _MAX_PARAMETERS = 10_000
@@ -158,13 +158,18 @@ def _load_group(session: Session, group: _Group) -> list[tuple[_Loaded, str]]:
 
 
 def _is_exact(loaded: _Loaded, key: str, options: LoadOptions) -> bool:
-    """Return whether `options` have just loaded a relationship as it was first loaded."""
-    if not options.is_complete or key not in loaded.state.dict:
+    """Return whether `options` load a relationship as it was first loaded."""
+    if not options.is_complete:
         return False
 
-    relationship = loaded.state.mapper.relationships[key]
+    owner = loaded.state
     targets: list[Any] = [inspect(target) for target in loaded.targets[key]]
-    return not any(is_from_own_join(loaded.state, relationship, target) for target in targets)
+    was_loaded_later = key not in owner.dict
+    if was_loaded_later:
+        return not any(has_another_filter(owner, target) for target in targets)
+
+    relationship = owner.mapper.relationships[key]
+    return not any(is_from_own_join(owner, relationship, target) for target in targets)
 
 
 def _has_grown(loaded: _Loaded, key: str) -> bool:
