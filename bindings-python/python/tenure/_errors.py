@@ -130,8 +130,8 @@ class LeaseLost(TenureError):
     `forked`, `closed` or `released`. It is `unknown` in a copy that was rebuilt from `args`."""
 
     committed: int = 0
-    """How many fenced transactions of the lease have committed. The loss does not undo them. This and
-    `commit_unknown` survive pickling, but not in a copy that was rebuilt from `args`."""
+    """How many fenced transactions of the lease have committed. The loss does not undo them. This
+    and `commit_unknown` survive pickling, but not in a copy that was rebuilt from `args`."""
 
     commit_unknown: bool = False
     """Whether another one may have committed, or is still open in another thread or task."""
