@@ -28,7 +28,7 @@ from ._errors import (
     Unsupported,
 )
 from ._fence import Fence
-from ._fenced import fenced
+from ._fenced_token import fenced
 from ._lease import BaseLease, Leadership, Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock
 from ._native import VERSION

@@ -3,8 +3,7 @@
 from .block import FencedBlock
 from .commit import warn_after_commit
 from .database import complete
-from .holder import Holder, LeaseState
-from .received import fenced
+from .holder import Holder, LeaseState, received_token
 from .transaction import Transaction
 
 __all__ = [
@@ -13,6 +12,6 @@ __all__ = [
     "LeaseState",
     "Transaction",
     "complete",
-    "fenced",
+    "received_token",
     "warn_after_commit",
 ]

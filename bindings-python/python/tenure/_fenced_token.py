@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import Optional
 
-from .. import _native
-from .._arguments import Duration, Name, encode
-from .block import FencedBlock
-from .holder import received_token
-from .transaction import Transaction
+from . import _native
+from ._arguments import Duration, Name, encode
+from ._fenced import FencedBlock, Transaction, received_token
 
 
 def fenced(
