@@ -177,12 +177,15 @@ export async function sixteenLongBlocks({ client, db }, t) {
   const counters = await Promise.all(Array.from({ length: 16 }, () => counter(t)));
   const skip = skipper(t);
 
-  // No block takes a connection before all locks are granted.
+  // No block takes a connection before all locks are granted. The grants arrive together, because one that arrived
+  // after the skip would be requested again, and its new lease would never be lost.
   const granted = new Set();
+  const lastGrant = deferred();
   const allGranted = async (request, send, lock) => {
     const reply = await send();
     granted.add(lock);
-    await until(() => granted.size === counters.length);
+    if (granted.size === counters.length) lastGrant.resolve();
+    await lastGrant.promise;
     return reply;
   };
   const store = client.lockClient ? postgres(client.lockClient, quiet) : memory();
