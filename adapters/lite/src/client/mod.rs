@@ -23,6 +23,10 @@ use crate::{
 const SHORTEST_ALLOWANCE: Duration = Duration::from_millis(100);
 const LONGEST_ALLOWANCE: Duration = Duration::from_secs(1);
 
+/// How often [`Client::finish_releases`] looks whether the calls have ended. It runs once in a
+/// program's life, so a notification would not repay its cost in every call.
+const SHUTDOWN_POLL: Duration = Duration::from_millis(10);
+
 /// A client of one store for any number of concurrent calls. Creating it does no I/O, and its
 /// clones share their queues.
 ///
@@ -91,7 +95,8 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
     /// # Cancel safety
     ///
     /// Dropping the call, or a panic in the work, drops the work and then releases the lock in the
-    /// background. Only a fence protects SQL or tasks that the work had started.
+    /// background, which [`finish_releases`](Self::finish_releases) awaits. Only a fence protects
+    /// SQL or tasks that the work had started.
     pub fn with<F: Future>(
         &self,
         name: &str,
@@ -143,6 +148,29 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
         let earliest_end = after(self.host.now(), reply_allowance(admission.round_trip));
         let wait = deadline.map_or(Wait::Once, |end| Wait::Until(end.max(earliest_end)));
         state.call().run(name, wait, SHORTEST_ALLOWANCE, work).await
+    }
+
+    /// Waits until the calls of this client and its clones have ended and released their locks, for
+    /// at most `timeout`. Returns `false` if the time ran out first, as when the store is
+    /// unreachable. A lock that is left behind expires with its TTL.
+    ///
+    /// Await it before `main` returns, and before you close the pool: a runtime that shuts down
+    /// drops the background tasks that release the locks of dropped calls, and that withdraw their
+    /// acquires and reservations.
+    ///
+    /// It also waits for calls that still run, because a task that was just aborted may not have
+    /// dropped its call yet. It never stops a call, or frees a lock whose work is running, so end
+    /// your long calls first. The client stays usable.
+    pub async fn finish_releases(&self, timeout: Duration) -> bool {
+        let deadline = after(self.host.now(), timeout);
+        while !self.queues.lock().is_idle() {
+            let time_left = deadline.saturating_since(self.host.now());
+            if time_left.is_zero() {
+                return false;
+            }
+            self.host.sleep(time_left.min(SHUTDOWN_POLL)).await;
+        }
+        true
     }
 
     fn join(&self, name: &str, now: Instant) -> Result<Box<CallState<H, B>>, Error> {

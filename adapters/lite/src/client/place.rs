@@ -17,9 +17,18 @@ pub(super) struct Queues {
     by_name: BTreeMap<Arc<str>, Queue>,
     /// How many callers have joined any queue. It numbers the places.
     arrivals: u64,
+    /// How many places exist. A slow cleanup keeps its place after its queue has passed it over.
+    places: usize,
     /// The name and the token of the last grant. If the next grant of that name does not have a
     /// higher token, the store has lost its data.
     last_grant: Option<(Arc<str>, Token)>,
+}
+
+impl Queues {
+    /// Returns whether every call and every cleanup has ended.
+    pub(super) const fn is_idle(&self) -> bool {
+        self.places == 0
+    }
 }
 
 /// A caller's place in a queue. Dropping it leaves the queue.
@@ -41,6 +50,7 @@ pub(super) struct Admission {
 impl<H: Host> Place<H> {
     pub(super) fn join(host: H, shared: &Arc<Mutex<Queues>>, name: Arc<str>, now: Instant) -> Self {
         let mut queues = shared.lock();
+        queues.places += 1;
         queues.arrivals += 1;
         let number = queues.arrivals;
 
@@ -136,6 +146,7 @@ impl<H: Host> Drop for Place<H> {
     fn drop(&mut self) {
         let now = self.host.now();
         let mut queues = self.queues.lock();
+        queues.places -= 1;
         let Some(queue) = queues.by_name.get_mut(&self.name) else { return };
 
         let _own_waker = queue.take_waker(self.number);

@@ -12,5 +12,6 @@ mod on_any_server;
 mod outcomes;
 mod queue;
 mod redis_rs;
+mod shutdown;
 mod simulation;
 mod sqlx;
