@@ -5,9 +5,9 @@
 
 use std::{env, path::PathBuf, time::Duration};
 
-use kube_client::{Config, config::KubeconfigError};
+use kube_client::Config;
 use tenure_store::{ConnectError, StoreAddress, StoreUrl, expand_home};
-use tenure_support::{connecting, server_text};
+use tenure_support::connecting;
 
 use crate::{certificates, kubeconfig, name::is_label};
 
@@ -62,10 +62,10 @@ impl Source {
     pub(crate) fn load(&mut self) -> Result<Config, ConnectError> {
         let has_default = env::var_os("KUBECONFIG").is_some_and(|paths| !paths.is_empty())
             || kubeconfig::default_path().is_some_and(|path| path.exists());
-        let kubeconfig = match &self.kubeconfig {
-            Some(path) => kubeconfig::read(path),
+        let mut kubeconfig = match &self.kubeconfig {
+            Some(path) => kubeconfig::read(path)?,
             None if !self.is_pod && (has_default || self.context.is_some()) => {
-                kubeconfig::read_default()
+                kubeconfig::read_default()?
             }
             None => {
                 self.is_pod = true;
@@ -77,17 +77,10 @@ impl Source {
                 });
             }
         };
-        let mut kubeconfig = kubeconfig.map_err(unusable)?;
+
         kubeconfig.current_context = self.context.clone().or(kubeconfig.current_context);
         self.context.clone_from(&kubeconfig.current_context);
         certificates::embed_ca(&mut kubeconfig)?;
-        Config::try_from(kubeconfig).map_err(unusable)
+        Config::try_from(kubeconfig).map_err(kubeconfig::unusable)
     }
-}
-
-fn unusable(error: KubeconfigError) -> ConnectError {
-    // The parser quotes the file, which has secrets.
-    let is_syntax = matches!(error, KubeconfigError::Parse(_));
-    let cause = if is_syntax { "it is malformed".into() } else { error.to_string() };
-    ConnectError::Invalid(format!("cannot use the kubeconfig: {}", server_text(&cause, [])))
 }

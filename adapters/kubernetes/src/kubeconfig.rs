@@ -2,39 +2,108 @@
 //! functions block.
 
 use std::{
-    env, fs,
+    env, fs, io,
     path::{self, Path, PathBuf},
 };
 
 use kube_client::config::{Kubeconfig, KubeconfigError};
 use serde_json::Value;
-use serde_saphyr::options::DuplicateKeyPolicy;
+use serde_saphyr::{Options, options::DuplicateKeyPolicy};
+use tenure_store::ConnectError;
+use tenure_support::server_text;
 
 /// The settings whose values are paths.
 const FILES: [&str; 4] = ["certificate-authority", "client-certificate", "client-key", "tokenFile"];
 
 /// Merges the files in `KUBECONFIG` that exist, or reads the default file.
-pub(crate) fn read_default() -> Result<Kubeconfig, KubeconfigError> {
+pub(crate) fn read_default() -> Result<Kubeconfig, ConnectError> {
     let list = env::var_os("KUBECONFIG").unwrap_or_default();
     let mut paths: Vec<_> =
         env::split_paths(&list).filter(|it| !it.as_os_str().is_empty()).collect();
     if paths.is_empty() {
-        paths.push(default_path().ok_or(KubeconfigError::FindPath)?);
+        paths.push(default_path().ok_or_else(|| unusable(KubeconfigError::FindPath))?);
     }
     // If all are missing, the error names the first.
     if paths.iter().any(|path| path.exists()) {
         paths.retain(|path| path.try_exists().unwrap_or(true));
     }
-    paths.iter().try_fold(Kubeconfig::default(), |merged, path| merged.merge(read(path)?))
+    paths.iter().try_fold(Kubeconfig::default(), |merged, path| {
+        merged.merge(read(path)?).map_err(|error| unusable_file(path, &error))
+    })
 }
 
 pub(crate) fn default_path() -> Option<PathBuf> {
     Some(env::home_dir()?.join(".kube/config"))
 }
 
-/// Reads one kubeconfig. It is converted to untyped JSON, normalised, and converted back. If that
-/// fails, the result of `kube`'s own strict parser is returned.
-pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
+/// Reads one kubeconfig.
+pub(crate) fn read(path: &Path) -> Result<Kubeconfig, ConnectError> {
+    parse(path).map_err(|error| unusable_file(path, &error))
+}
+
+/// Converts an error that belongs to no single file.
+pub(crate) fn unusable(error: KubeconfigError) -> ConnectError {
+    ConnectError::Invalid(format!("cannot use the kubeconfig: {}", cause(&error)))
+}
+
+/// Converts an error of the file at `path`.
+fn unusable_file(path: &Path, error: &KubeconfigError) -> ConnectError {
+    let file = server_text(&path.display().to_string(), []);
+    let cause = match malformed_line(path, error) {
+        Some(line) => format!("it is malformed at line {line}"),
+        None => cause(error),
+    };
+    ConnectError::Invalid(format!("cannot use the kubeconfig {file}: {cause}"))
+}
+
+fn cause(error: &KubeconfigError) -> String {
+    if let KubeconfigError::Parse(_) = error {
+        // The parser quotes the file, which has secrets.
+        "it is malformed".into()
+    } else if let KubeconfigError::ReadConfig(error, _) = error {
+        format!("failed to read it: {error}")
+    } else {
+        server_text(&error.to_string(), [])
+    }
+}
+
+/// Returns the number of the line that has caused `error`, if there is one.
+fn malformed_line(path: &Path, error: &KubeconfigError) -> Option<u64> {
+    if let KubeconfigError::ReadConfig(error, _) = error
+        && error.kind() == io::ErrorKind::InvalidData
+    {
+        return first_line_without_utf8(&read_again(path)?);
+    }
+    let KubeconfigError::Parse(strict) = error else { return None };
+
+    let line =
+        read_again(path).and_then(|bytes| line_of_syntax_error(str::from_utf8(&bytes).ok()?));
+    line.or_else(|| Some(strict.location()?.line()))
+}
+
+/// Parses `text` again, because `kube` may have stopped at a repeated key, which is no fault.
+fn line_of_syntax_error(text: &str) -> Option<u64> {
+    let syntax = serde_saphyr::from_multiple_with_options::<Value>(text, last_key_wins());
+    let error = syntax.err()?;
+    let line = error.location()?.line();
+
+    // For a line that is indented with a tab, the parser names the value before it.
+    if error.to_string().contains("while scanning a plain scalar, found a tab") {
+        let mut later_lines = (1..).zip(text.lines()).filter(|(number, _)| *number > line);
+        let with_tab = later_lines.find(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
+        return Some(with_tab.map_or(line, |(number, _)| number));
+    }
+    Some(line)
+}
+
+fn first_line_without_utf8(bytes: &[u8]) -> Option<u64> {
+    let mut lines = (1..).zip(bytes.split(|byte| *byte == b'\n'));
+    lines.find(|(_, line)| str::from_utf8(line).is_err()).map(|(number, _)| number)
+}
+
+/// Converts a kubeconfig to untyped JSON, normalises that, and converts it back. If that fails, the
+/// result of `kube`'s own strict parser is returned.
+fn parse(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let absolute = path::absolute(path).unwrap_or_else(|_| path.into());
     let folder = absolute.parent().unwrap_or(&absolute);
     let strict = Kubeconfig::read_from(&absolute);
@@ -60,14 +129,19 @@ pub(crate) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     serde_json::from_value(all).or(strict)
 }
 
-/// Reads a file that `kube` has refused. If a key is repeated, its last value counts.
+/// Reads a file that `kube` has refused.
 fn read_untyped(path: &Path) -> Option<Value> {
-    if !path.is_file() {
-        return None;
-    }
-    let text = fs::read_to_string(path).ok()?;
-    let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
-    serde_saphyr::from_str_with_options(&text, options).ok()
+    let text = String::from_utf8(read_again(path)?).ok()?;
+    serde_saphyr::from_str_with_options(&text, last_key_wins()).ok()
+}
+
+/// Returns the bytes at `path`, unless that is a pipe, which can be read only once.
+fn read_again(path: &Path) -> Option<Vec<u8>> {
+    if path.is_file() { fs::read(path).ok() } else { None }
+}
+
+fn last_key_wins() -> Options {
+    serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins }
 }
 
 /// Removes empty settings, joins the lines of Base64, and resolves paths against `folder`.

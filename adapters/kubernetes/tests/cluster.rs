@@ -544,6 +544,35 @@ async fn a_server_that_ignores_the_version_is_refused() {
 }
 
 #[tokio::test]
+async fn a_malformed_kubeconfig_is_refused_with_its_file_and_line_and_no_content() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("config");
+    let url = format!("kubernetes://locks?kubeconfig={}", path.display());
+
+    let user = b"kind: Config\nusers:\n- name: a\n  user:\n    token: s3cr3t\n";
+    let cases: [(&str, &[u8], u32); 9] = [
+        ("indentation", b"      username: s3cr3t\n", 6),
+        ("a tab", b"\tusername: s3cr3t\n", 6),
+        ("an escape", b"    password: \"s3cr3t\\q\"\n", 6),
+        ("an alias", b"    password: *s3cr3t\n", 6),
+        ("a type", b"clusters: s3cr3t\n", 6),
+        ("a variant", b"    exec:\n      interactiveMode: s3cr3t\n", 7),
+        ("Latin-1", b"\n    password: s3cr3t\xe9\n", 7),
+        ("syntax after a repeated key", b"kind: Config\n\nclusters: ]s3cr3t\n", 8),
+        ("a second document", b"---\nkind: Config\nclusters: s3cr3t\n", 8),
+    ];
+    for (fault, rest, line) in cases {
+        fs::write(&path, [user, rest].concat()).unwrap();
+        let error = KubernetesStore::connect(&url).await.unwrap_err();
+
+        let expected =
+            format!("cannot use the kubeconfig {}: it is malformed at line {line}", path.display());
+        assert_eq!(error.to_string(), expected, "{fault}");
+        assert!(!format!("{error:?}").contains("s3cr3t"), "{fault}: {error:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_bad_address_or_kubeconfig_names_the_cause_and_no_secret() {
     let folder = tempfile::tempdir().unwrap();
     let broken = folder.path().join("broken");

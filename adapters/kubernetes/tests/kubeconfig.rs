@@ -23,6 +23,17 @@ fn what_kubectl_accepts_works() {
     // While none of the listed files exists, the error names them.
     assert!(connect("k8s://").unwrap_err().to_string().contains("/missing"));
 
+    // Of several files, the error names the one that is at fault.
+    fs::write(file("blank"), "kind: Config\n").unwrap();
+    for (text, cause) in [
+        ("kind: Config\nusers: s3cr3t\n", "it is malformed at line 2"),
+        ("kind: s3cr3t\n", "kubeconfigs with mismatching kind cannot be merged"),
+    ] {
+        fs::write(file("config"), text).unwrap();
+        let expected = format!("cannot use the kubeconfig {}: {cause}", file("config").display());
+        assert_eq!(connect("k8s://").unwrap_err().to_string(), expected);
+    }
+
     // The file `blank` has a repeated key, empty values and entries that are never used.
     let servers = k8s::start().unwrap();
     let unused = "contexts: [{name: a, context: {}}]\nusers: [{name: a, user: {exec: {interactiveMode: ''}}}]";
