@@ -2,7 +2,7 @@
 
 use tenure_dialects::{
     sql::ErrorCode,
-    sqlserver::{Facts, error, facts, mirroring},
+    sqlserver::{Facts, clustering, error, facts, mirroring},
 };
 use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
@@ -24,24 +24,53 @@ pub(crate) async fn self_check(
     let facts = run(channel, facts()).await.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(&facts, tenancy)?;
 
-    // Only a database without another kind of replica needs the further query about mirroring.
+    // A database with another kind of replica has had its warnings about a failover.
     if guarantees.failover != Failover::Impossible {
         return Ok(guarantees);
     }
-    let finding = match run(channel, mirroring()).await.map_err(ConnectError::Unreachable)? {
-        Some(false) => return Ok(guarantees),
-        Some(true) => {
-            "this database is mirrored: asynchronous mirroring or forced service loses the last \
-             grants and their tokens; use SAFETY FULL and keep the partners' clocks in sync"
-        }
-        None => {
-            "cannot tell whether this database is mirrored, so the weakest guarantee is assumed: \
-             grant VIEW ANY DATABASE to this login to have it checked"
-        }
-    };
-    guarantees.failover = Failover::MayLose;
-    guarantees.findings.push(Finding::new(finding));
+
+    if run(channel, clustering()).await.map_err(ConnectError::Unreachable)? {
+        add_cluster(&mut guarantees, &facts, tenancy);
+    }
+
+    let is_mirrored = run(channel, mirroring()).await.map_err(ConnectError::Unreachable)?;
+    if let Some(finding) = mirror_finding(is_mirrored) {
+        guarantees.failover = Failover::MayLose;
+        guarantees.findings.push(finding);
+    }
     Ok(guarantees)
+}
+
+/// Describes a failover cluster instance. Its nodes share their storage, so a failover is a restart
+/// on another machine: it keeps what was on the disk, and ends every session.
+fn add_cluster(guarantees: &mut Guarantees, facts: &Facts, tenancy: Tenancy) {
+    let has_leases = tenancy == Tenancy::Term;
+    let keeps_locks = has_leases && !facts.delayed;
+    guarantees.failover = if keeps_locks { Failover::Keeps } else { Failover::MayLose };
+
+    guarantees.findings.push(Finding::new(if has_leases {
+        "this server is a failover cluster instance: after a failover another node's clock decides \
+         when leases end, so keep their clocks in sync, and replicate their storage only \
+         synchronously"
+    } else {
+        "this server is a failover cluster instance: a failover ends all application locks, \
+         possibly before their holders notice, so protect writes with a fence"
+    }));
+}
+
+/// Returns the warning for a database that is mirrored, or with `None` may be.
+fn mirror_finding(is_mirrored: Option<bool>) -> Option<Finding> {
+    match is_mirrored {
+        Some(false) => None,
+        Some(true) => Some(Finding::new(
+            "this database is mirrored: asynchronous mirroring or forced service loses the last \
+             grants and their tokens; use SAFETY FULL and keep the partners' clocks in sync",
+        )),
+        None => Some(Finding::new(
+            "cannot tell whether this database is mirrored, so the weakest guarantee is assumed: \
+             grant VIEW ANY DATABASE to this login to have it checked",
+        )),
+    }
 }
 
 /// Returns the guarantees of a database with these settings, or refuses it.
@@ -156,6 +185,14 @@ mod tests {
         let cloud = assert_finding(Facts { cloud: true, version: 12, ..GOOD }, "service");
         assert_eq!(cloud, (Fencing::Durable, Failover::MayLose));
         assert_finding(Facts { version: 13, ..GOOD }, "no longer maintained");
+    }
+
+    #[test]
+    fn a_cluster_keeps_only_the_leases_that_are_on_its_disk() {
+        let facts = Facts { delayed: true, ..GOOD };
+        let mut guarantees = assess(&facts, Tenancy::Term).unwrap();
+        add_cluster(&mut guarantees, &facts, Tenancy::Term);
+        assert_eq!(guarantees.failover, Failover::MayLose);
     }
 
     #[test]

@@ -70,6 +70,37 @@ impl<'a> Conversation<'a> for Mirroring {
     }
 }
 
+/// Starts to ask whether the server is a failover cluster instance. Every user may read that.
+#[doc(hidden)]
+#[must_use]
+pub fn clustering() -> (Clustering, Step<'static, bool>) {
+    (Clustering, Step::Send(Statement::new(CLUSTERING, [])))
+}
+
+/// The statement of [`clustering`]. It is not a part of [`FACTS`], whose columns are released.
+#[doc(hidden)]
+pub const CLUSTERING: &str = include_str!("clustering.sql");
+
+/// A [`clustering`] query in progress.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Clustering;
+
+impl<'a> Conversation<'a> for Clustering {
+    type Reply = bool;
+
+    fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
+        Step::Done(match answer {
+            Answer::Error(code) => Err(DialectError::Answered(read(code))),
+            Answer::Row([cell]) => {
+                cell.integer().map(|flag| flag != 0).ok_or(DialectError::Garbled)
+            }
+            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
+        })
+    }
+}
+
 /// A query for [`Facts`] in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -49,6 +49,8 @@ pub mod lease;
 mod lock_name;
 pub mod prune;
 
+#[doc(hidden)]
+pub use facts::{CLUSTERING, Clustering, clustering};
 pub use facts::{FACTS, Facts, FactsQuery, MIRRORING, Mirroring, facts, mirroring};
 pub use layout::{SCHEMA, SCHEMA_END, SESSION, STALE, TICK};
 pub use lock_name::AppLock;

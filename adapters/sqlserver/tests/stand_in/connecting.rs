@@ -73,6 +73,31 @@ async fn a_database_that_may_be_mirrored_may_lose_a_lease() {
 }
 
 #[tokio::test]
+async fn a_failover_cluster_instance_gets_a_warning() {
+    let server = server().await;
+    assert_eq!(leases(&server).await.guarantees().failover, Failover::Impossible);
+    server.model().join_cluster();
+
+    for (mirroring, of_leases) in
+        [(Mirroring::Off, Failover::Keeps), (Mirroring::Hidden, Failover::MayLose)]
+    {
+        server.model().set_mirroring(mirroring);
+        let leases = leases(&server).await;
+        let applocks = applocks(&server).await;
+
+        for (guarantees, failover, effect) in [
+            (leases.guarantees(), of_leases, "another node's clock"),
+            (applocks.guarantees(), Failover::MayLose, "ends all application locks"),
+        ] {
+            assert_eq!(guarantees.failover, failover, "{mirroring:?}");
+            let warning = &guarantees.findings[0].text;
+            assert!(warning.contains("failover cluster instance"), "{warning}");
+            assert!(warning.contains(effect), "{warning}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_azure_firewall_is_named() {
     let server = server().await;
 

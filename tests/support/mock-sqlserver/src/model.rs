@@ -14,7 +14,7 @@ use std::{
 use tenure_core::{ReadNote, ReadToken, SharedFence, Token};
 use tenure_dialects::{
     sql::{AdminStatements, Key, Statement, Step},
-    sqlserver::{FACTS, MIRRORING, admin, applock, fence, leader, lease, prune},
+    sqlserver::{CLUSTERING, FACTS, MIRRORING, admin, applock, fence, leader, lease, prune},
 };
 use tenure_store::{Clock as _, SystemClock};
 
@@ -46,6 +46,7 @@ struct State {
     /// Whether the schema has been created.
     initialised: bool,
     mirroring: Mirroring,
+    is_clustered: bool,
     /// Distinguishes this database from that of another mock server.
     name: String,
     leases: HashMap<Vec<u8>, Lease>,
@@ -151,6 +152,11 @@ impl Model {
     /// Sets what `sys.database_mirroring` shows.
     pub fn set_mirroring(&self, mirroring: Mirroring) {
         self.state().mirroring = mirroring;
+    }
+
+    /// Makes the server a failover cluster instance.
+    pub fn join_cluster(&self) {
+        self.state().is_clustered = true;
     }
 
     /// Sets the name of the server and database. All mock servers start with the same one.
@@ -280,6 +286,7 @@ impl Session {
                 state.record_name(key, bytes);
                 Ok(vec![state.lock(self.number, name, key, nonce)])
             }
+            [] if text == CLUSTERING => one(state.is_clustered.into()),
             [] if text == MIRRORING => match state.mirroring {
                 Mirroring::Off => one(0),
                 Mirroring::On => one(1),
