@@ -1,6 +1,6 @@
 use std::{future::pending, time::Duration};
 
-use futures_util::future::select_all;
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_core::{Basis, LossReason};
 use tenure_support::fenced_commits::CommitCount;
 
@@ -67,18 +67,22 @@ impl GroupView {
 
     /// Waits for the first loss. Returns `None` if the leases are released first.
     pub(crate) async fn wait_lost(&self) -> Option<LossReason> {
-        first(self.0.iter().map(|lease| Box::pin(lease.wait_lost())).collect()).await
+        first(self.0.iter().map(LeaseView::wait_lost).collect()).await
     }
 
     /// Waits for the first warning or loss. Returns `None` if the leases are released first.
     pub(crate) async fn wait_stopping(&self) -> Option<Stopping> {
-        let waits = self.0.iter().map(|lease| Box::pin(lease.wait_stopping()));
-        let warning = first(waits.collect()).await?;
+        let warning = first(self.0.iter().map(LeaseView::wait_stopping).collect()).await?;
         Some(self.stopping().unwrap_or(warning))
     }
 }
 
 /// Returns the output of the first future that completes. Never returns if there are none.
-async fn first<F: Future + Unpin>(futures: Vec<F>) -> F::Output {
-    if futures.is_empty() { pending().await } else { select_all(futures).await.0 }
+///
+/// Only a future that was woken is polled again, so one lease's renewal costs the others nothing.
+async fn first<F: Future>(mut futures: FuturesUnordered<F>) -> F::Output {
+    match futures.next().await {
+        Some(output) => output,
+        None => pending().await,
+    }
 }

@@ -2,7 +2,12 @@
 
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
-use std::{fmt, ops::Deref, sync::OnceLock, time::Duration};
+use std::{
+    fmt,
+    ops::Deref,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use tenure_core::{Basis, LossReason, ReadToken, Token};
@@ -34,6 +39,8 @@ use crate::{
 #[must_use = "a guard that is dropped at once releases its leases"]
 pub struct MultiGuard {
     holdings: Vec<Holding>,
+    /// The holdings' positions, sorted by name.
+    order: Arc<[usize]>,
     view: GroupView,
     stop: OnceLock<CancellationToken>,
 }
@@ -48,7 +55,9 @@ impl MultiGuard {
     /// Returns what is held for one member, given as its lock or its name.
     #[must_use]
     pub fn get(&self, member: impl Named) -> Option<&Holding> {
-        self.holdings.iter().find(|holding| holding.name().as_bytes() == member.name_bytes())
+        let name = |position: &usize| self.holdings[*position].name().as_bytes();
+        let rank = self.order.binary_search_by_key(&member.name_bytes(), name).ok()?;
+        Some(&self.holdings[self.order[rank]])
     }
 
     /// Returns the fencing token of one member. Tokens of different members are not comparable.
@@ -197,15 +206,17 @@ impl MultiGuard {
         &self.view
     }
 
-    /// Creates a guard that holds nothing yet.
-    pub(super) fn empty(names: impl IntoIterator<Item = LockName>) -> Self {
+    /// Creates a guard that holds nothing yet. `order` has the positions of `names`, sorted by name.
+    pub(super) fn empty(names: impl IntoIterator<Item = LockName>, order: Arc<[usize]>) -> Self {
         let holdings = names.into_iter().map(Holding::empty).collect();
-        Self { holdings, view: GroupView::default(), stop: OnceLock::new() }
+        Self { holdings, order, view: GroupView::default(), stop: OnceLock::new() }
     }
 
-    pub(super) fn add(&mut self, member: usize, part: Part) {
-        let guard = self.holdings[member].add(part);
-        self.view.0.push(guard.view().clone());
+    /// Adds a lease to a member, and returns its view.
+    pub(super) fn add(&mut self, member: usize, part: Part) -> &LeaseView {
+        let lease = self.holdings[member].add(part).view();
+        self.view.0.push(lease.clone());
+        lease
     }
 
     /// Returns the lease of a guard whose only member is exclusive.
@@ -235,7 +246,7 @@ impl MultiGuard {
 
 impl From<Guard> for MultiGuard {
     fn from(guard: Guard) -> Self {
-        let mut all = Self::empty([guard.name().clone()]);
+        let mut all = Self::empty([guard.name().clone()], Arc::new([0]));
         all.add(0, Part::Exclusive(guard));
         all
     }

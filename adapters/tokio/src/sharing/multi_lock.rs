@@ -1,6 +1,6 @@
 use std::{sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use tenure_core::{TimeLimit, Wait};
 use tokio::time::{sleep, timeout};
 
@@ -113,8 +113,8 @@ impl MultiLock {
         let first = self.members[0].lock().context();
         loop {
             let last_try = lease::time_left(first, waits[0]) == Some(Duration::ZERO);
-            let mut guard =
-                MultiGuard::empty(self.members.iter().map(|member| member.name().clone()));
+            let names = self.members.iter().map(|member| member.name().clone());
+            let mut guard = MultiGuard::empty(names, Arc::clone(&self.order));
             let complete = self.fill(&mut guard, &waits).await;
             if matches!(complete, Ok(true)) {
                 return Ok(guard);
@@ -137,6 +137,8 @@ impl MultiLock {
         let time_left = || lease::time_left(self.members[0].lock().context(), waits[0]);
         let half_timeout = time_left().map(|left| left / 2);
         let mut obstacles = Vec::new();
+        // One set serves every step. A new one for each would make the acquire quadratic.
+        let mut stops = FuturesUnordered::new();
 
         for &position in self.order.iter() {
             let member = &self.members[position];
@@ -167,10 +169,11 @@ impl MultiLock {
                 let part = tokio::select! {
                     biased;
                     part = step.acquire(waits[position], needs_more) => part,
-                    _ = guard.view().wait_stopping() => return Ok(false),
+                    Some(_) = stops.next() => return Ok(false),
                 };
                 let part = part.map_err(|error| correct(error, latest_obstacle(&obstacles)))?;
-                guard.add(position, part);
+                let lease = guard.add(position, part).clone();
+                stops.push(async move { lease.wait_stopping().await });
             }
         }
 

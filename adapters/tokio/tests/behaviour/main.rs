@@ -13,6 +13,7 @@ mod errors;
 mod holding;
 mod holdings;
 mod local_queue;
+mod many_members;
 mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
