@@ -67,6 +67,12 @@ func TestInvalidArgumentsAreNamed(t *testing.T) {
 	f.is(errorOf(tenure.Connect(f.ctx, "unknown://")), tenure.ErrInvalidAddress)
 }
 
+func TestRedisRefusesTheNamesOfTenuresOwnKeys(t *testing.T) {
+	f := onRedis(t)
+	f.is(f.store.With(f.ctx, "__tenure:x", succeed), tenure.ErrInvalidArgument, "are reserved")
+	f.is(f.store.Lead(f.ctx, "__tenure:x", "", succeed), tenure.ErrInvalidArgument, "are reserved")
+}
+
 func TestUseAfterReleaseOrClose(t *testing.T) {
 	f := onFolder(t)
 	lease, err := f.store.Campaign(f.ctx, "office", "")

@@ -67,6 +67,12 @@ internal static class Errors
     }
 
     [Test(StoreKind.Redis)]
+    private static async Task RedisRefusesTheNamesOfTenuresOwnKeys(Sandbox box)
+    {
+        await ThrowsAsync<ArgumentException>(() => box.Store.Lock("__tenure:x").AcquireAsync(), "are reserved");
+    }
+
+    [Test(StoreKind.Redis)]
     private static async Task AnUnreachableStoreIsNotAHeldLock(Sandbox box)
     {
         await box.Server.FreezeAsync();

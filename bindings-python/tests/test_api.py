@@ -164,6 +164,19 @@ def test_a_token_out_of_range_is_refused(memory, token):
         memory.fence("job").admit(token)
 
 
+def test_only_redis_refuses_the_names_of_tenures_own_keys(redis_store, memory):
+    reserved = "__tenure:x"
+    for attempt in (
+        redis_store.lock(reserved).acquire,
+        redis_store.multi_lock(["a", reserved]).acquire,
+        redis_store.election(reserved).campaign("").acquire,
+        redis_store.election(reserved).leader,
+    ):
+        with pytest.raises(tenure.InvalidArgument, match="are reserved"):
+            attempt()
+    assert is_free(memory, reserved)
+
+
 def test_each_documented_error_kind_has_an_exception():
     page = (Path(__file__).parents[2] / "docs/guide/errors.md").read_text()
     documented = set(re.findall(r"^\| `[A-Z]\w+` \| `([a-z_]+)` \|", page, re.MULTILINE))

@@ -149,10 +149,16 @@ impl From<ConnectError> for Failure {
     }
 }
 
+/// Returns the exit code for a store's error. A supervisor may retry after [`UNAVAILABLE`], which
+/// would not help a request that the store can never take.
+pub(crate) const fn of_kind(kind: ErrorKind) -> u8 {
+    let is_usage = matches!(kind, ErrorKind::InvalidArgument | ErrorKind::Unsupported);
+    if is_usage { USAGE } else { UNAVAILABLE }
+}
+
 impl From<&StoreError> for Failure {
     fn from(error: &StoreError) -> Self {
-        let code = if error.kind() == ErrorKind::Unsupported { USAGE } else { UNAVAILABLE };
-        Self::new(code, error).caused_by(error.kind(), error.code())
+        Self::new(of_kind(error.kind()), error).caused_by(error.kind(), error.code())
     }
 }
 
@@ -165,26 +171,21 @@ impl From<StoreError> for Failure {
 /// Converts the error of detaching a lease, or of a request with its ticket.
 pub(crate) fn of_ticket(error: &StoreError) -> Failure {
     let failure = Failure::from(error);
-    if error.kind() == ErrorKind::LeaseLost {
-        Failure { code: LOST, ..failure }
-    } else if error.kind() == ErrorKind::InvalidArgument {
-        Failure { code: USAGE, ..failure }
-    } else {
-        failure
-    }
+    if error.kind() == ErrorKind::LeaseLost { Failure { code: LOST, ..failure } } else { failure }
 }
 
 impl From<TurnError> for Failure {
     fn from(error: TurnError) -> Self {
-        let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);
-        Self::new(if is_usage { USAGE } else { UNAVAILABLE }, &error)
-            .caused_by(error.kind(), error.code())
+        Self::new(of_kind(error.kind()), &error).caused_by(error.kind(), error.code())
     }
 }
 
 impl From<AcquireError> for Failure {
     fn from(error: AcquireError) -> Self {
         match &error {
+            AcquireError::Failed(cause) if cause.kind() == ErrorKind::InvalidArgument => {
+                cause.into()
+            }
             AcquireError::Failed(cause) => {
                 Self::unavailable(&error).caused_by(cause.kind(), cause.code())
             }

@@ -47,7 +47,7 @@ pub(crate) async fn main(command: args::FenceCommand) -> Result<u8, Failure> {
     match verdict {
         Ok(()) => Ok(0),
         Err(FenceError::Stale(stale)) => Err(Failure::new(exit::STALE, stale)),
-        Err(FenceError::Store(error)) if fence.read => Err(error.into()),
+        Err(FenceError::Store(error)) => Err(error.into()),
         Err(error) => Err(Failure::unavailable(error)),
     }
 }

@@ -25,7 +25,7 @@ pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
         write(if json { object(&name, leader) } else { line(leader) }.as_bytes())
     };
 
-    let leader = election.leader().await.map_err(Failure::unavailable)?;
+    let leader = election.leader().await?;
     if !watch {
         if leader.is_some() || json {
             print_leader(leader.as_ref())?;

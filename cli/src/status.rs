@@ -27,7 +27,7 @@ pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let store = address.open_existing().await?;
     store::warnings::show(&*store, &address, args.json);
 
-    let mut holders = with_permits(&store, &name).await.map_err(Failure::unavailable)?;
+    let mut holders = with_permits(&store, &name).await?;
     if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
         match semaphore_locks(&store, &name, &holders).await {
             Ok(locks) => holders.add_obstacles(locks),

@@ -81,6 +81,8 @@ impl ServerError {
             ErrorKind::Authentication
         } else if code == Code::PermissionDenied {
             ErrorKind::Permission
+        } else if mentions("request is too large") {
+            ErrorKind::InvalidArgument
         } else if code == Code::ResourceExhausted && !mentions("larger than max") {
             ErrorKind::Overloaded
         } else if self.status().wants_another_member()
@@ -161,6 +163,7 @@ mod tests {
             (Code::ResourceExhausted, "etcdserver: too many requests", ErrorKind::Overloaded),
             (Code::Unavailable, "etcdserver: no leader", ErrorKind::Unreachable),
             (Code::FailedPrecondition, "rpc not supported for learner", ErrorKind::Unreachable),
+            (Code::InvalidArgument, "etcdserver: request is too large", ErrorKind::InvalidArgument),
             (Code::Internal, "something new", ErrorKind::Other),
         ] {
             let status = tonic::Status::new(code, format!("{message} hunter2"));

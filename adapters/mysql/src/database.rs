@@ -12,7 +12,9 @@ use tenure_dialects::{
     },
     sql::{AdminStatements, Key, Statement},
 };
-use tenure_store::{ConnectError, Guarantees, LeaderRecord, LockName, StoreError, Tenancy};
+use tenure_store::{
+    ConnectError, ErrorKind, Guarantees, LeaderRecord, LockName, StoreError, Tenancy,
+};
 use tenure_support::sql::{
     PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables, reconnect_error,
 };
@@ -83,6 +85,8 @@ impl SessionConnector for Target {
 }
 
 impl Tables for Database {
+    const MAX_VALUE_LEN: Option<usize> = Some(VALUE_MAX);
+
     async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
         self.pool.run(fence::install(resource, token), None).await
     }
@@ -111,7 +115,7 @@ impl Tables for Database {
     ) -> Result<bool, StoreError> {
         if value.len() > VALUE_MAX {
             let text = format!("{self}: a leader's value has at most {VALUE_MAX} bytes");
-            return Err(StoreError::refused(text));
+            return Err(StoreError::refused(text).with_kind(ErrorKind::InvalidArgument));
         }
         let kind = self.pool.connector().kind;
         self.pool.run(leader::proclaim(kind, lock.as_bytes(), leader, value), None).await

@@ -76,6 +76,8 @@ pub(crate) fn explain(
         (DialectError::Answered(_) | DialectError::Halfway(_), Some(reply)) => {
             rejected(origin, reply, dialect_error.failure())
         }
+        (DialectError::NameTooLong, _) => StoreError::refused(format!("{origin}: {dialect_error}"))
+            .with_kind(ErrorKind::InvalidArgument),
         _ => StoreError::new(dialect_error.failure(), format!("{origin}: {dialect_error}"))
             .with_kind(ErrorKind::Other),
     }

@@ -63,7 +63,9 @@ pub(crate) fn dialect_error(
     if let (DialectError::Answered(_), Some(Value::ServerError(error))) = (cause, reply) {
         return server_error(address, &error_line(error));
     }
-    StoreError::new(cause.failure(), format!("{address}: {cause}")).with_kind(ErrorKind::Other)
+    let is_invalid = cause == DialectError::ReservedName;
+    let kind = if is_invalid { ErrorKind::InvalidArgument } else { ErrorKind::Other };
+    StoreError::new(cause.failure(), format!("{address}: {cause}")).with_kind(kind)
 }
 
 /// Names the lock's key if `reply` says that a key of the script `command` has another type.

@@ -193,7 +193,9 @@ impl Store for RedisStore {
     fn profile(&self) -> Profile {
         let waiting =
             if self.0.queue_id.is_some() { Waiting::Queue } else { Waiting::PollAndWatch };
-        Profile::new(waiting, Duration::from_millis(1))
+        let mut profile = Profile::new(waiting, Duration::from_millis(1));
+        profile.has_reserved_names = true;
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {

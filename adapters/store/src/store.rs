@@ -278,6 +278,15 @@ pub struct Profile {
     /// cannot raise that limit.
     #[doc(hidden)]
     pub max_grace: Option<Duration>,
+    /// The longest name of a lock in bytes, if there is a limit.
+    #[doc(hidden)]
+    pub max_name_len: Option<usize>,
+    /// The longest value of a leader in bytes, if the client sets a limit.
+    #[doc(hidden)]
+    pub max_value_len: Option<usize>,
+    /// Whether a lock's name is a key beside Tenure's own keys, whose names it must not take.
+    #[doc(hidden)]
+    pub has_reserved_names: bool,
 }
 
 impl Profile {
@@ -285,7 +294,16 @@ impl Profile {
     #[must_use]
     pub const fn new(waiting: Waiting, quantum: Duration) -> Self {
         let terms = (LeaseConfig::MIN_TTL, LeaseConfig::MAX_TTL);
-        Self { waiting, quantum, terms, max_readers: None, max_grace: None }
+        Self {
+            waiting,
+            quantum,
+            terms,
+            max_readers: None,
+            max_grace: None,
+            max_name_len: None,
+            max_value_len: None,
+            has_reserved_names: false,
+        }
     }
 
     /// Sets the range of TTLs that the store grants. A requested TTL is clamped to this range.

@@ -13,7 +13,7 @@ use tenure_store::{
     period_fence,
 };
 
-use crate::{client::Client, registry, sharing::derived_name};
+use crate::{arguments::check_name, client::Client, registry, sharing::derived_name};
 
 /// Like [`connect`](crate::connect), for a client that only calls this module's functions or
 /// observes an election.
@@ -39,6 +39,7 @@ pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
 ///
 /// The store does not answer, or refuses the request.
 pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
+    check_name(store, name)?;
     let mut status = holders(store, name).await?;
     let may_have_turnstile = if status.waiting_writer.is_some() {
         // In a store with a queue, a writer takes the turnstile only to identify itself.
@@ -108,6 +109,7 @@ pub async fn break_lock(
     name: &LockName,
     token: Token,
 ) -> Result<BreakOutcome, StoreError> {
+    check_name(store, name)?;
     let refusal = "this store cannot break a lock: stop the holder instead";
     admin(store, refusal)?.break_lock(name, token).await
 }
@@ -125,6 +127,7 @@ pub async fn break_lock(
 /// The store does not answer, or refuses the request. The kind is
 /// [`Unsupported`](crate::ErrorKind::Unsupported) if it has no fences.
 pub async fn period_record(store: &dyn Store, name: &LockName) -> Result<Option<u64>, StoreError> {
+    check_name(store, name)?;
     match fences(store)?.admit(&period_fence(name), Token::MIN).await {
         Ok(()) => Ok(None),
         Err(FenceError::Stale(stale)) => Ok(Some(stale.highest.get())),
@@ -149,6 +152,7 @@ pub async fn reset_period(
     expected: Option<u64>,
     until: u64,
 ) -> Result<bool, StoreError> {
+    check_name(store, name)?;
     let token = |seconds: u64| Token::try_from(seconds.max(1)).map_err(StoreError::refused);
     let fences = fences(store)?;
     let old = token(expected.unwrap_or_default())?;

@@ -4,6 +4,7 @@ use tenure_core::{Token, Wait};
 use tenure_store::{Holder, LockName, StoreError};
 
 use crate::{
+    arguments::check_name,
     error::{AcquireError, LockError},
     guard::Guard,
     lock::Lock,
@@ -97,6 +98,7 @@ impl Election {
     ///
     /// [`StoreError`] if the store does not answer, or refuses the request.
     pub async fn leader(&self) -> Result<Option<Leader>, StoreError> {
+        check_name(&*self.lock.context().store, self.lock.name())?;
         let Some(leaders) = self.lock.store().leaders() else { return Ok(None) };
         let record = leaders.look(self.lock.name()).await?;
         Ok(record.map(|record| Leader { token: record.leader.token, value: record.value }))

@@ -110,7 +110,8 @@ pub enum AcquireError {
     /// The lock had another holder for as long as the caller was willing to wait.
     #[doc(alias("timeout", "WouldBlock"))]
     Busy(Contended),
-    /// The store did not answer, or refused the request.
+    /// The store did not answer, or refused the request. The kind is
+    /// [`InvalidArgument`](ErrorKind::InvalidArgument) if it can never take the name or the value.
     Failed(StoreError),
     /// The grant arrived so late that too little of the TTL was left.
     TooLate,
@@ -145,6 +146,7 @@ impl fmt::Display for AcquireError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Busy(contended) => write!(f, "{contended}: wait longer, or try again later"),
+            Self::Failed(error) if error.kind() == ErrorKind::InvalidArgument => error.fmt(f),
             Self::Failed(error) => write!(f, "the store did not grant the lock: {error}"),
             Self::TooLate => f.write_str(
                 "the lease was granted too late to be used: try again, or use a longer TTL",

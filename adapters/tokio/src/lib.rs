@@ -3,6 +3,7 @@
 #![cfg_attr(not(feature = "file"), doc = "Distributed locks and leader election.")]
 
 pub mod admin;
+mod arguments;
 pub mod blocking;
 mod client;
 mod connect;

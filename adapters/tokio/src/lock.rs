@@ -5,6 +5,7 @@ use tenure_store::{Clock, LockName, Requirements, Store, StoreError};
 use tracing::Instrument;
 
 use crate::{
+    arguments,
     client::Client,
     contention::{Epoch, Mode, Outcomes},
     context::{Contended, Identity, LockContext, Options},
@@ -162,9 +163,12 @@ impl Lock {
         wait: Wait,
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
+        self.check_name()?;
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
         let (driver, token) = match value {
             Some(value) => {
+                arguments::check_value(&*self.context.store, &value)
+                    .map_err(AcquireError::Failed)?;
                 Driver::acquire(&self.context, wait, Purpose::Campaign(value))
                     .instrument(span)
                     .await?
@@ -182,6 +186,11 @@ impl Lock {
         }
         driver.view().set_usage(Usage::InUse)?;
         Ok(Guard::new(driver, token))
+    }
+
+    /// Fails if the store can never grant this name.
+    pub(crate) fn check_name(&self) -> Result<(), AcquireError> {
+        arguments::check_name(&*self.context.store, self.name()).map_err(AcquireError::Failed)
     }
 
     /// Returns the wait that ends after `timeout`, if there is one.

@@ -124,6 +124,17 @@ static void a_release_that_finds_the_lease_gone_reports_the_loss(void)
     SAYS("the store no longer has it");
 }
 
+static void only_redis_refuses_the_names_of_tenures_own_keys(void)
+{
+    if (strncmp(url, "redis", 5) != 0 && strncmp(url, "redlock", 7) != 0) {
+        OK(tenure_client_release(take(store, "__tenure:x", NULL)));
+        return;
+    }
+    tenure_client_lease lease;
+    EXPECT(INVALID_ARGUMENT, tenure_client_acquire(store, BYTES("__tenure:x"), NULL, LONG, &lease));
+    SAYS("are reserved");
+}
+
 // The other process of the next case: it stops itself while it holds the lock.
 static int hold_and_stall(void)
 {
@@ -674,6 +685,7 @@ static void (*cases[])(void) = {
     a_semaphore_admits_its_limit,
     a_multi_lock_takes_all_or_nothing_in_any_order,
     a_required_guarantee_is_enforced,
+    only_redis_refuses_the_names_of_tenures_own_keys,
     a_ticket_extends_and_releases_only_its_own_grant,
 };
 

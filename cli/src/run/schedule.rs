@@ -145,10 +145,8 @@ impl Schedule {
 
 /// Returns the failure for a run whose record could not be read.
 pub(super) fn unchecked(error: &StoreError) -> Failure {
-    let is_usage = matches!(error.kind(), ErrorKind::InvalidArgument | ErrorKind::Unsupported);
     let text = format!("cannot tell whether the job is due, so it was not started: {error}");
-    Failure::new(if is_usage { exit::USAGE } else { exit::UNAVAILABLE }, text)
-        .caused_by(error.kind(), error.code())
+    Failure::new(exit::of_kind(error.kind()), text).caused_by(error.kind(), error.code())
 }
 
 /// Warns about `--due` and `--at-least` in a run that has neither `--schedule` nor `--once-per`.

@@ -232,7 +232,8 @@ pub(super) async fn report_failures(
     let mut reported = BTreeSet::new();
     while last_failure.changed().await.is_ok() {
         let failure = last_failure.borrow_and_update().clone();
-        if reported.insert(failure.text.clone()) {
+        // An invalid name ends the wait, which reports it.
+        if failure.kind != ErrorKind::InvalidArgument && reported.insert(failure.text.clone()) {
             if stderr().is_terminal() {
                 erase_line();
             }

@@ -47,6 +47,8 @@ async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     let value = vec![0xff; 1_000_001];
     let error = leaders.proclaim(&lock, leader, &value).await.unwrap_err();
     assert_eq!(error.failure(), Failure::Refused { permanent: true, retry_after: None });
+    assert_eq!(error.kind(), tenure_store::ErrorKind::InvalidArgument);
+    assert_eq!(store.profile().max_value_len, Some(value.len() - 1));
     leaders.proclaim(&lock, leader, &value[1..]).await.unwrap();
     assert_eq!(*leaders.look(&lock).await.unwrap().unwrap().value, value[1..]);
     assert_eq!(proxy.connections(), connections);

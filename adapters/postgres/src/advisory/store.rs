@@ -1,6 +1,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Nonce, Token, Waiting};
+use tenure_dialects::sql::NAME_MAX;
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
     HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store,
@@ -66,7 +67,9 @@ impl PostgresAdvisoryStore {
 
 impl Store for PostgresAdvisoryStore {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::Block, Duration::from_millis(1))
+        let mut profile = Profile::new(Waiting::Block, Duration::from_millis(1));
+        profile.max_name_len = Some(NAME_MAX);
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {

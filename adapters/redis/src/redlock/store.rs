@@ -331,7 +331,9 @@ async fn check(nodes: &[Node]) -> Result<(Guarantees, Vec<Option<StoreError>>), 
 
 impl Store for Redlock {
     fn profile(&self) -> Profile {
-        Profile::new(Waiting::Poll, Duration::from_millis(1))
+        let mut profile = Profile::new(Waiting::Poll, Duration::from_millis(1));
+        profile.has_reserved_names = true;
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {

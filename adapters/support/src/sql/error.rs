@@ -58,6 +58,7 @@ pub(super) fn of_operation(
         (DialectError::Answered(reply), None) if reply.code().is_empty() => {
             ErrorKind::UnsafeSettings
         }
+        (DialectError::NameTooLong, _) => ErrorKind::InvalidArgument,
         _ => ErrorKind::Other,
     };
     StoreError::new(dialect_error.failure(), format!("{server}: {dialect_error}")).with_kind(kind)

@@ -5,7 +5,10 @@ use std::{fmt, future::ready, sync::Arc, time::Duration};
 use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Observation;
-use tenure_dialects::{readers::MAX_READERS, sql::Key};
+use tenure_dialects::{
+    readers::MAX_READERS,
+    sql::{Key, NAME_MAX},
+};
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits, Profile, Pruner, Renewals,
@@ -116,6 +119,8 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
     fn profile(&self) -> Profile {
         let mut profile = self.backend().profile();
         profile.max_readers = MAX_READERS.try_into().ok();
+        profile.max_name_len = Some(NAME_MAX);
+        profile.max_value_len = B::MAX_VALUE_LEN;
         profile
     }
 

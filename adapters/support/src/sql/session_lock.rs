@@ -3,6 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Nonce, Reply, RequestKind, Token, Waiting};
+use tenure_dialects::sql::NAME_MAX;
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
     HolderInfo, Inspecting, Inspection, Leaders, LockName, LockStatus, Page, Profile, Pruner,
@@ -100,7 +101,10 @@ impl<B: SessionLockBackend> SessionLockStore<B> {
 
 impl<B: SessionLockBackend> Store for SessionLockStore<B> {
     fn profile(&self) -> Profile {
-        self.0.profile
+        let mut profile = self.0.profile;
+        profile.max_name_len = Some(NAME_MAX);
+        profile.max_value_len = B::MAX_VALUE_LEN;
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {

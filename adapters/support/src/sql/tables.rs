@@ -22,6 +22,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 ///
 /// [`TableService`] limits each call to [`timeouts::DEFAULT`].
 pub trait Tables: fmt::Display + Send + Sync + 'static {
+    /// The longest value of a leader in bytes, if [`proclaim`](Self::proclaim) has a limit.
+    #[doc(hidden)]
+    const MAX_VALUE_LEN: Option<usize> = None;
+
     /// Tries once to raise the fence of `resource` to `token`.
     fn raise_fence(
         &self,

@@ -98,6 +98,10 @@ impl MultiLock {
                 return member.lock().acquire_while(waits[0], None).await.map(MultiGuard::from);
             }
 
+            for member in locks.members.iter() {
+                member.lock().check_name()?;
+            }
+
             let acquire = Box::pin(locks.acquire_all(waits));
             if !background {
                 return acquire.await;

@@ -4,6 +4,7 @@
 
 mod acquire;
 mod admission;
+mod arguments;
 mod background;
 mod blocking;
 mod closing;

@@ -23,6 +23,7 @@ mod host;
 mod kubernetes;
 mod long;
 mod mysql_option_files;
+mod names;
 mod new_clients;
 mod operators;
 mod outages;
