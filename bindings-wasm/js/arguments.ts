@@ -58,6 +58,14 @@ export function toName(name: unknown): string {
   return text;
 }
 
+/** Like `toName`, and also refuses a name that `store` can never grant. */
+export function toLockName(name: unknown, store: Store): string {
+  const text = toName(name);
+  const fault = store.nameFault?.(text);
+  if (fault) throw new TypeError(fault);
+  return text;
+}
+
 function stringified(name: unknown): string {
   if (typeof name === "number" ? !Number.isNaN(name) : typeof name === "bigint" || typeof name === "boolean") {
     return `${name}`;
@@ -115,7 +123,7 @@ function checkMode(mode: unknown = "exclusive"): void {
 
 /** Checks how `name` is to be held, and that `store` can do that. */
 export function toMember(name: unknown, { mode, limit, slotsOnly }: ModeOptions, store: Store): LockMember {
-  const member = { name: toName(name), mode, limit, slotsOnly };
+  const member = { name: toLockName(name, store), mode, limit, slotsOnly };
   checkMode(mode);
   if (limit === undefined) {
     if (slotsOnly) throw new TypeError("slotsOnly needs a limit");

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { whenAborted } from "./abort.js";
-import { toLeaseOptions, toName, toStore, toTiming, toValue } from "./arguments.js";
+import { toLeaseOptions, toLockName, toStore, toTiming, toValue } from "./arguments.js";
 import { askDirectly } from "./direct-request.js";
 import { Driver } from "./driver.js";
 import { electing } from "./election-protocol.js";
@@ -59,7 +59,7 @@ export class Election implements AsyncDisposable {
     this.#store = toStore(store, this.#options);
     this.#ownsStore = this.#store !== store;
     this.#leaders = leadersOf(this.#store);
-    this.name = toName(name);
+    this.name = toLockName(name, this.#store);
     this.#warn = warner(this.#options);
     this.#locks = new LockManager(this.#store, this.#options);
   }

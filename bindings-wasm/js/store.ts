@@ -40,6 +40,8 @@ export interface Store {
    * holder still relies on it.
    */
   ask(call: Call): Promise<Reply>;
+  /** Set if the store refuses some names for good. Returns why it refuses this one. @internal */
+  readonly nameFault?: (lock: string) => string | undefined;
   /** Set if the store can hold elections. @internal */
   readonly leaders?: Leaders;
   /** Set if locks are held on a majority of nodes. `ask` is not used then. @internal */

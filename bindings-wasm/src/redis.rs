@@ -326,6 +326,13 @@ pub fn redis_prefix_fault(prefix: &str) -> JsValue {
     Namespace::new(prefix.as_bytes()).err().map(|fault| fault.to_string()).to_js()
 }
 
+/// Returns why a lock cannot have this name, if it cannot.
+#[cfg(feature = "redis")]
+#[wasm_bindgen]
+pub fn redis_name_fault(name: &str) -> JsValue {
+    dialect::is_reserved(name.as_bytes()).then(|| DialectError::ReservedName.to_string()).to_js()
+}
+
 /// Returns the ID of the quorum that an array of nodes forms.
 #[cfg(feature = "redlock")]
 #[wasm_bindgen]

@@ -12,7 +12,8 @@ import { inspect, promisify } from "node:util";
 
 import { Redis } from "ioredis";
 import { RESP_TYPES, createClient } from "redis";
-import { LockManager, RedisFence, redis, redlock } from "tenure";
+import { Election, LockManager, RedisFence, memory, redis, redlock } from "tenure";
+import { breakLock, identify, status } from "tenure/admin";
 
 import { intercepted, quiet, until } from "./behaviour/helpers.mjs";
 import { inner } from "./inner.mjs";
@@ -275,6 +276,24 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.match((await refusal(address)).message, /lost its data/);
     assert.throws(() => redlock(urls.slice(1)), RangeError);
     assert.throws(() => redlock(urls, { queue: "fair" }), /no queue/);
+  });
+
+  test("the names of Tenure's own keys are a TypeError, also while Redis is down", limit, async () => {
+    const down = await Promise.all([1, 2, 3].map(async () => `redis://127.0.0.1:${await freePort()}`));
+    const single = redis(down[0], quiet);
+    const reserved = { name: "TypeError", message: /are reserved/ };
+
+    for (const name of ["__tenure:x", "app:__tenure:1:token"]) {
+      for (const store of [single, identify(single), redis(`${down[0]}?queue=fair`), redlock(down, quiet)]) {
+        await assert.rejects(take(store, name), reserved);
+        await assert.rejects(take(store, name, { limit: 2, slotsOnly: true }), reserved);
+        await assert.rejects(new LockManager(store).acquireAll(["a", name]), reserved);
+        assert.throws(() => new Election(store, name), reserved);
+      }
+      await assert.rejects(status(single, name), reserved);
+      await assert.rejects(breakLock(single, name, 1n), reserved);
+      assert.ok(await take(memory(), name));
+    }
   });
 
   test("connections for wake-ups do not keep the process alive", limit, async () => {

@@ -1,6 +1,6 @@
 // Who holds a lock, which locks are held, and freeing one. This is for people and monitoring.
 import { derivedName } from "../access.js";
-import { toName } from "../arguments.js";
+import { toLockName, toName } from "../arguments.js";
 import { isPermanent } from "../errors.js";
 import { lifetimeOf } from "../lifetime.js";
 import { type Permits, type Store, permitsOf } from "../store.js";
@@ -49,7 +49,7 @@ export function identify<Given extends Store>(store: Given, options: IdentifyOpt
 /** Returns who holds a lock. Never base a decision to write on it. */
 export async function status(store: Store, name: string, options?: AdminOptions): Promise<LockStatus> {
   const backend = backendOf(store, options?.signal);
-  const found = await backend.status(toName(name));
+  const found = await backend.status(toLockName(name, store));
   if (found.held && !found.shared) return found;
   const turnstile = await backend.status(derivedName(found.name, { kind: "turnstile" })).catch((error: unknown) => {
     // The store accepts no such name, or the caller may read only the lock itself.
@@ -77,7 +77,7 @@ export function list(store: Store, prefix = "", options?: AdminOptions): AsyncIt
 export async function breakLock(store: Store, name: string, token: Token, options?: AdminOptions): Promise<boolean> {
   if (typeof token !== "bigint") throw new TypeError("the token must be a bigint, as status() gives it");
   if (token < 1n || token >= 2n ** 63n) throw new RangeError("a token is from 1 to 2^63 - 1");
-  return backendOf(store, options?.signal).breakLock(toName(name), token);
+  return backendOf(store, options?.signal).breakLock(toLockName(name, store), token);
 }
 
 function backendOf(store: Store, signal: AbortSignal | undefined): Backend {

@@ -1,6 +1,7 @@
 import { StoreError } from "../../errors.js";
 import { duringFirstConnect } from "../../first-connect.js";
 import { type Closable, closable } from "../../lifetime.js";
+import { wasm } from "../../module.js";
 import type { Store } from "../../store.js";
 import type { Nonce } from "../../vocabulary.js";
 import { permanent, timedOut } from "../failures.js";
@@ -57,6 +58,7 @@ export function redlock(
 
   const store: Store = {
     madeBy: "redlock",
+    nameFault: (name) => wasm().redis_name_fault(name),
     ask: () => Promise.reject(new TypeError("a RedLock is asked server by server: use it with a LockManager")),
     isTaken(name, timeout) {
       const answers = servers.map((server) => server.run("redis_taken", { name }, timeout, { checked: true }));

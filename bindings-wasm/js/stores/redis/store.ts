@@ -1,4 +1,5 @@
 import { type Closable, closable } from "../../lifetime.js";
+import { wasm } from "../../module.js";
 import type { Permits, Sharing, Store } from "../../store.js";
 import { type PermitBackend, openPermit } from "../permit.js";
 import { type Reservable, acquireInTurn } from "../reservations.js";
@@ -30,6 +31,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
     waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
     ask,
     backend: { redis: server },
+    nameFault: (name) => wasm().redis_name_fault(name),
     leaders: server.leaders(),
     isTaken: (name, timeout) => server.run("redis_taken", { name }, timeout, { checked: true }),
     // A fair queue keeps its order only if waiters join the queues of the slots.
