@@ -12,8 +12,10 @@ import { inspect, promisify } from "node:util";
 
 import { Redis } from "ioredis";
 import { RESP_TYPES, createClient } from "redis";
-import { Election, LockManager, RedisFence, memory, redis, redlock } from "tenure";
+import { LockManager, RedisFence, redis, redlock } from "tenure";
 import { breakLock, identify, status } from "tenure/admin";
+import { Election } from "tenure/election";
+import { memory } from "tenure/memory";
 
 import { intercepted, quiet, until } from "./behaviour/helpers.mjs";
 import { inner } from "./inner.mjs";
