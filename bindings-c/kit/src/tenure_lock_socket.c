@@ -7,13 +7,18 @@
 
 #include "tenure_lock_socket.h"
 
-#include <errno.h>
 #include <string.h>
 
 #ifdef TENURE_LOCK_LWIP
 #include <lwip/sockets.h>
+// With LWIP_PROVIDE_ERRNO, lwIP has its own errno and error numbers, which <errno.h> would hide. Otherwise
+// its header includes the one that the port names, if any.
+#ifndef EINPROGRESS
+#include <errno.h>
+#endif
 #else
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -79,6 +79,11 @@ pub(crate) fn build(report: &mut Report) {
     });
     report.step("c: the examples and test programs", || all_tests().map(drop));
     report.step("c: without std nothing can panic", nothing_panics);
+    if cfg!(target_os = "linux") {
+        report.step("c: the kit's socket port calls lwIP, and reads its errno", || {
+            kit::lwip::compile_with_each_errno(kit::lwip::GLIBC)
+        });
+    }
     report.step("c: the program that makes hostile calls", hostile::build);
 }
 

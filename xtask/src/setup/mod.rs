@@ -110,7 +110,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &["etcd"],
             &[System(system::CURL), System(system::OPENSSL_COMMAND), Server(conda::KUBERNETES)],
         )?,
-        "c" => all(&["python", "mysql", "etcd"], &[System(C_TOOLS), System(CMAKE), CrossTargets])?,
+        "c" => all(
+            &["python", "mysql", "etcd"],
+            &[System(C_TOOLS), System(CMAKE), System(system::LWIP), CrossTargets],
+        )?,
         "python" => all(
             &["redis", "postgres", "mysql"],
             &[System(system::OPENSSL_COMMAND), System(PYTHON), Python],
@@ -132,6 +135,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             System(CMAKE),
             System(C_FIRMWARE),
             System(system::C_KIT_CHECKS),
+            System(system::LWIP),
             System(NODE),
             CrossTargets,
             Need::PortableRust,

@@ -74,9 +74,9 @@ pub(super) const C_KIT_CHECKS: &[Package] = &[
     ("g++", Runs("g++", VERSION)),
     ("gcc-riscv64-unknown-elf", Runs("riscv64-unknown-elf-gcc", VERSION)),
     ("picolibc-riscv64-unknown-elf", File("/usr/lib/picolibc/riscv64-unknown-elf")),
-    ("liblwip-dev", File("/usr/include/lwip")),
     ("procps", File("/bin/kill")),
 ];
+pub(super) const LWIP: &[Package] = &[("liblwip-dev", File("/usr/include/lwip"))];
 pub(super) const WINE: &[Package] = &[
     ("wine", File("/usr/bin/wine")),
     ("wine64", File("/usr/lib/wine/wine64")),

@@ -4,6 +4,7 @@
 //! prebuilt object file for each processor.
 
 pub(crate) mod files;
+pub(super) mod lwip;
 mod newcomer;
 pub(crate) mod object;
 pub(crate) mod processors;
@@ -28,7 +29,9 @@ pub(crate) fn steps(report: &mut Report) {
         report.step(&format!("C kit: {name}"), || test(&kit));
     };
     step("each object exports only the lock, and links", processors::link_each);
-    step("the socket port compiles for lwIP", processors::compile_for_lwip);
+    step("the socket port calls lwIP, and reads its errno", |_| {
+        lwip::compile_with_each_errno(lwip::NEWLIB)
+    });
     step("the README's program, without Rust", newcomer::follow_readme);
     step("faults under ASan and UBSan", programs::behaves_with_its_object);
     step("tenure-driver-check", programs::passes_the_driver_check);

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::{Context as _, Result, ensure};
 
 use super::files::{object_path, source_folder};
-use crate::shell::{command, output, root, run};
+use crate::shell::{command, output, root};
 
 pub(super) const LINUX: &str = "x86_64-unknown-linux-gnu";
 
@@ -78,13 +78,4 @@ fn exports_only_the_lock(object: &Path) -> Result<()> {
     others.sort_unstable();
     ensure!(others == OTHER_EXPORTS, "besides the lock, the object defines {others:?}");
     Ok(())
-}
-
-/// Compiles the kit's socket code against lwIP's headers. Debian configures lwIP for Unix, so this
-/// shows only that the code uses nothing but lwIP's API.
-pub(super) fn compile_for_lwip(kit: &Path) -> Result<()> {
-    let mut gcc = command("gcc");
-    gcc.args(["-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-DTENURE_LOCK_LWIP"]);
-    gcc.args(["-isystem", "/usr/include/lwip", "-Iinclude", "src/tenure_lock_socket.c"]);
-    run(gcc.current_dir(kit))
 }

@@ -1,0 +1,1 @@
+// lwIP's defaults, which have sockets with POSIX names. The test chooses the errno on the command line.
