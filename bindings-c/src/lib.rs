@@ -15,6 +15,7 @@ extern crate std;
 
 mod boundary;
 mod opaque;
+#[cfg(not(tenure_lock_only))]
 mod text;
 
 // The header declares the items in the order of these modules. Blank lines keep rustfmt from

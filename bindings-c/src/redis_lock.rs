@@ -1,6 +1,6 @@
 //! A complete Redis lock for C. The caller supplies only a socket, a clock and random bytes.
 
-use core::{ffi::c_char, fmt, fmt::Write as _, time::Duration};
+use core::{ffi::c_char, time::Duration};
 
 use tenure_core::{Drift, Event, Instant, LeaseConfig, LeaseConfigBuilder};
 use tenure_dialects::redis::client::{Action, Lock, Options, UsageError};
@@ -12,7 +12,6 @@ use crate::{
     opaque::{Opaque, init_in_place, open},
     tenure_event,
     tenure_result::{self, *},
-    text::Text,
 };
 use tenure_action::*;
 
@@ -402,9 +401,11 @@ fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_act
         }
         Action::Close => return Some((TENURE_ACTION_CLOSE, 0, 0)),
         Action::Warning(warning) => {
-            return Some((TENURE_ACTION_WARNING, print(&warning.text(), buffer), 0));
+            return Some((TENURE_ACTION_WARNING, print(&[warning.text()], buffer), 0));
         }
-        Action::Error(error) => return Some((TENURE_ACTION_ERROR, print(&error, buffer), 0)),
+        Action::Error(error) => {
+            return Some((TENURE_ACTION_ERROR, print(&error.message_parts(), buffer), 0));
+        }
         Action::Event(event) => event,
     };
     let tenure_event { token, until, reason, confirmed, .. } = event.into();
@@ -416,22 +417,29 @@ fn translate(action: Action<'_, Event>, buffer: &mut [u8]) -> Option<(tenure_act
         Event::Denied { .. } => (TENURE_ACTION_DENIED, reason.into(), 0),
         Event::Closed => (TENURE_ACTION_FINISHED, 0, 0),
         Event::TokenWentBack { .. } => {
-            let text = "the token is not higher than an earlier one, so the server has lost data: a \
-                        fence cannot tell two holders of one token apart, and rejects a lower token";
-            (TENURE_ACTION_WARNING, print(&text, buffer), 0)
+            let cause = "the token is not higher than an earlier one, so the server has lost data";
+            // As in the warnings about settings, firmware gets only the cause.
+            let explanation = if cfg!(target_os = "none") {
+                ""
+            } else {
+                ": a fence cannot tell two holders of one token apart, and rejects a lower token"
+            };
+            (TENURE_ACTION_WARNING, print(&[cause, explanation], buffer), 0)
         }
         // A failed renewal has been reported as an error.
         Event::AtRisk | Event::Recovered { .. } | _ => return None,
     })
 }
 
-/// Writes as much of `text` as leaves room for a NUL, and returns that length.
-fn print(text: &dyn fmt::Display, buffer: &mut [u8]) -> u64 {
+/// Writes as much of `parts` as leaves room for a NUL, and returns that length.
+fn print(parts: &[&str], buffer: &mut [u8]) -> u64 {
     let [space @ .., _] = buffer else { return 0 };
-    let capacity = space.len();
-    let mut rest = Text(space);
-    let _may_be_truncated = write!(rest, "{text}");
-    (capacity - rest.0.len()) as u64
+    let mut length = 0;
+    for (place, byte) in space.iter_mut().zip(parts.iter().flat_map(|part| part.bytes())) {
+        *place = byte;
+        length += 1;
+    }
+    length
 }
 
 fn result_of(error: UsageError) -> tenure_result {

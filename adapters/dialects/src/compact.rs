@@ -1,22 +1,22 @@
 //! Removes comments and indentation from Lua and SQL at compile time, to make the WebAssembly
-//! download smaller. Other targets send the text as it is written.
+//! download and firmware smaller. Other targets send the text as it is written.
 #![allow(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
     reason = "evaluated at compile time"
 )]
 
-/// Expands to the constant `$text`, compacted on WebAssembly. A comment must be a line of its own, and
-/// no string in the text may span lines.
+/// Expands to the constant `$text`, compacted on WebAssembly and in firmware. A comment must be a line
+/// of its own, and no string in the text may span lines.
 macro_rules! compact {
     ($text:expr) => {{
-        #[cfg(target_family = "wasm")]
+        #[cfg(any(target_family = "wasm", target_os = "none"))]
         const TEXT: &str = {
             const BYTES: [u8; $crate::compact::strip::<0>($text).1] =
                 $crate::compact::strip($text).0;
             $crate::compact::as_text(&BYTES)
         };
-        #[cfg(not(target_family = "wasm"))]
+        #[cfg(not(any(target_family = "wasm", target_os = "none")))]
         const TEXT: &str = $text;
         TEXT
     }};
@@ -24,7 +24,7 @@ macro_rules! compact {
 pub(crate) use compact;
 
 /// Returns the first `N` bytes of the compacted text, and its whole length.
-#[cfg(any(test, target_family = "wasm"))]
+#[cfg(any(test, target_family = "wasm", target_os = "none"))]
 pub(crate) const fn strip<const N: usize>(text: &str) -> ([u8; N], usize) {
     let mut kept = [0; N];
     let mut len = 0;
@@ -55,7 +55,7 @@ pub(crate) const fn strip<const N: usize>(text: &str) -> ([u8; N], usize) {
     (kept, len)
 }
 
-#[cfg(any(test, target_family = "wasm"))]
+#[cfg(any(test, target_family = "wasm", target_os = "none"))]
 #[expect(clippy::panic, reason = "evaluated at compile time")]
 pub(crate) const fn as_text(bytes: &[u8]) -> &str {
     match core::str::from_utf8(bytes) {
@@ -65,7 +65,7 @@ pub(crate) const fn as_text(bytes: &[u8]) -> &str {
 }
 
 /// Returns the hexadecimal SHA-1 (RFC 3174) by which Redis knows a script.
-#[cfg(any(test, target_family = "wasm"))]
+#[cfg(any(test, target_family = "wasm", target_os = "none"))]
 pub(crate) const fn sha1(text: &str) -> [u8; 40] {
     let text = text.as_bytes();
     // The padding is the byte 0x80, zeros, and the length in bits as 8 bytes.

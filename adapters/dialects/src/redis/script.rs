@@ -1,13 +1,13 @@
 use crate::compact::compact;
 
-/// Builds a script from its source and SHA-1. On WebAssembly the source is compacted, which changes
-/// the hash.
+/// Builds a script from its source and SHA-1. On WebAssembly and in firmware the source is
+/// compacted, which changes the hash.
 macro_rules! script {
     ($source:expr, $sha1:literal) => {{
         const SOURCE: &str = compact!($source);
-        #[cfg(target_family = "wasm")]
+        #[cfg(any(target_family = "wasm", target_os = "none"))]
         const SHA1: &str = crate::compact::as_text(&crate::compact::sha1(SOURCE));
-        #[cfg(not(target_family = "wasm"))]
+        #[cfg(not(any(target_family = "wasm", target_os = "none")))]
         const SHA1: &str = $sha1;
         Script { source: SOURCE, sha1: SHA1 }
     }};

@@ -43,10 +43,13 @@ impl Error<'static> {
     }
 }
 
-impl fmt::Display for Error<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Server { text, .. } => return write!(f, "Redis replied: {text}"),
+impl<'a> Error<'a> {
+    /// Returns the message in two parts, which firmware can join without the code for formatting. For
+    /// the C library; not a stable API.
+    #[doc(hidden)]
+    pub const fn message_parts(&self) -> [&'a str; 2] {
+        let message = match self {
+            Self::Server { text, .. } => return ["Redis replied: ", text],
             Self::Unsafe(issue) => issue.text(),
             Self::Cluster => {
                 "the server is in a Redis cluster, which the sans-IO connection does not support: \
@@ -66,7 +69,14 @@ impl fmt::Display for Error<'_> {
                 "received bytes that are not a reply to the command: check that the address leads \
                  to Redis, and that nothing else uses the socket"
             }
-        })
+        };
+        [message, ""]
+    }
+}
+
+impl fmt::Display for Error<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.message_parts().into_iter().try_for_each(|part| f.write_str(part))
     }
 }
 

@@ -43,9 +43,16 @@ pub enum SettingsIssue {
     Dragonfly,
 }
 
+/// Joins a warning's cause and its explanation. Firmware gets only the cause, to save flash.
+macro_rules! warning {
+    ($cause:expr, $explanation:literal) => {
+        if cfg!(target_os = "none") { $cause } else { concat!($cause, $explanation) }
+    };
+}
+
 macro_rules! failover {
     ($cause:literal) => {
-        concat!(
+        warning!(
             $cause,
             ": replication is asynchronous, so a failover may lose a held lease, grant the lock \
              to a second holder and repeat its token; to rule that out, use one server without \
@@ -68,7 +75,8 @@ impl SettingsIssue {
         )
     }
 
-    /// Returns a message that names the setting, its effect and the remedy.
+    /// Returns a message that names the setting, its effect and the remedy. On a target without an
+    /// operating system, a warning names only the setting.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
@@ -82,48 +90,54 @@ impl SettingsIssue {
                 "maxmemory-policy is not a policy that Tenure knows, so the server may evict held \
                  locks and the token counter; set it to noeviction"
             }
-            Self::InfoHidden => {
-                "INFO was refused, so this server's settings could not be checked: allow +info, \
-                 and make sure that maxmemory-policy is noeviction"
+            Self::InfoHidden => warning!(
+                "INFO was refused, so this server's settings could not be checked",
+                ": allow +info, and make sure that maxmemory-policy is noeviction"
+            ),
+            Self::EvictionHidden => warning!(
+                "the server does not reveal its maxmemory-policy",
+                ": make sure that eviction is off (noeviction), or it may evict held locks and the \
+                 token counter"
+            ),
+            Self::NoAppendOnlyFile => warning!(
+                "there is no append-only file",
+                ": a crash loses what was granted since the last snapshot, and repeats tokens \
+                 unless they are clock tokens; set appendonly to yes and appendfsync to always"
+            ),
+            Self::DelayedSync => warning!(
+                "appendfsync is not always",
+                ": a crash may lose the last second's grants, and repeat tokens unless they are \
+                 clock tokens; set it to always"
+            ),
+            Self::SyncHidden => warning!(
+                "CONFIG GET was refused",
+                ", so it is not known how often the append-only file is synced: allow +config|get \
+                 if a crash must lose no grant"
+            ),
+            Self::PersistenceHidden => warning!(
+                "the server does not reveal whether it has an append-only file",
+                ": a crash may lose grants, and repeat tokens unless they are clock tokens"
+            ),
+            Self::OldVersion => {
+                warning!("this version of Redis is no longer maintained", ": use 6.2 or later")
             }
-            Self::EvictionHidden => {
-                "the server does not reveal its maxmemory-policy: make sure that eviction is off \
-                 (noeviction), or it may evict held locks and the token counter"
-            }
-            Self::NoAppendOnlyFile => {
-                "there is no append-only file: a crash loses what was granted since the last \
-                 snapshot, and repeats tokens unless they are clock tokens; set appendonly to yes \
-                 and appendfsync to always"
-            }
-            Self::DelayedSync => {
-                "appendfsync is not always: a crash may lose the last second's grants, and repeat \
-                 tokens unless they are clock tokens; set it to always"
-            }
-            Self::SyncHidden => {
-                "CONFIG GET was refused, so it is not known how often the append-only file is \
-                 synced: allow +config|get if a crash must lose no grant"
-            }
-            Self::PersistenceHidden => {
-                "the server does not reveal whether it has an append-only file: a crash may lose \
-                 grants, and repeat tokens unless they are clock tokens"
-            }
-            Self::OldVersion => "this version of Redis is no longer maintained: use 6.2 or later",
             Self::Cluster => failover!("this server is in a cluster"),
             Self::HasReplicas => failover!("this server has replicas"),
             Self::WatchedBySentinel => failover!("a Sentinel watches this server"),
             Self::ReplicasHidden => failover!("the server does not reveal whether it has replicas"),
-            Self::SentinelsHidden => {
-                "PUBSUB NUMSUB was refused, so it is not known whether a Sentinel watches this \
-                 server: allow +pubsub|numsub"
-            }
+            Self::SentinelsHidden => warning!(
+                "PUBSUB NUMSUB was refused",
+                ", so it is not known whether a Sentinel watches this server: allow +pubsub|numsub"
+            ),
             Self::Garnet => {
                 "this server is Garnet, which does not run scripts atomically and can grant a lock \
                  twice: use Redis or Valkey"
             }
-            Self::Dragonfly => {
+            Self::Dragonfly => warning!(
                 "this server is Dragonfly, which can grant a lock twice if --default_lua_flags has \
-                 disable-atomicity: make sure that it does not"
-            }
+                 disable-atomicity",
+                ": make sure that it does not"
+            ),
         }
     }
 
@@ -155,11 +169,16 @@ impl EvictionPolicy {
     }
 }
 
+/// Lists policies with one effect. Firmware gets `$brief` in place of `$explanation`.
 macro_rules! policies {
-    ([$($name:literal),+], $effect:literal) => {
+    ([$($name:literal),+], $brief:literal, $explanation:literal) => {
         &[$(EvictionPolicy {
             name: $name,
-            text: concat!("maxmemory-policy is ", $name, ": ", $effect),
+            text: if cfg!(target_os = "none") {
+                concat!("maxmemory-policy is ", $name, $brief)
+            } else {
+                concat!("maxmemory-policy is ", $name, ": ", $explanation)
+            },
         }),+]
     };
 }
@@ -167,12 +186,14 @@ macro_rules! policies {
 /// Upstash's `optimistic-volatile` evicts keys with a TTL first, and then any other.
 const EVICT_ANY_KEY: &[EvictionPolicy] = policies!(
     ["allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random", "optimistic-volatile"],
+    ": set it to noeviction",
     "the server may evict the token counter, and the next holder's token would go back; set it \
      to noeviction, or give locks a server of their own"
 );
 
 const EVICT_EXPIRING_KEYS: &[EvictionPolicy] = policies!(
     ["volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl"],
+    "",
     "when memory is short the server may evict a lock that is held, and give it to another; set \
      it to noeviction"
 );
