@@ -1,6 +1,7 @@
 //! One connection of the program: pairs replies with requests, and decides when they arrive.
 //!
-//! Replies are only delayed. As on a real TCP connection, none is skipped, changed or reordered.
+//! Replies are delayed, but as on a real TCP connection, none is skipped or reordered. Only the
+//! client ID in the reply to `HELLO` is changed.
 
 use std::collections::VecDeque;
 
@@ -117,6 +118,7 @@ impl Link {
     /// Forwards the server's messages to the program, up to the first reply that is withheld.
     fn deliver(&mut self, now: Millis, withhold: bool, events: &mut Vec<Event>) {
         while let Ok(Some((value, length))) = resp::decode(&self.from_server) {
+            let mut message = self.from_server[..length].to_vec();
             if let Some(command) = self.unanswered.front().filter(|it| it.is_answered_by(value)) {
                 let requests = command.requests();
                 if withhold && !requests.is_empty() && value.as_text().is_some() {
@@ -137,9 +139,13 @@ impl Link {
                         reply: protocol::reply(value, index),
                     });
                 }
+                if *command == Command::Hello {
+                    protocol::hide_client_id(&mut message);
+                }
                 self.unanswered.pop_front();
             }
-            let _closed = self.tap.to_client.send(self.from_server.drain(..length).collect());
+            self.from_server.drain(..length);
+            let _closed = self.tap.to_client.send(message);
         }
     }
 }

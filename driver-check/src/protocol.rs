@@ -131,6 +131,16 @@ pub(crate) fn reply(value: Value<'_>, index: usize) -> String {
     }
 }
 
+/// Sets the client ID in a reply to `HELLO` to 0. The sans-IO lock mixes that ID into its nonces, which
+/// would hide a program's weak entropy from the check.
+pub(crate) fn hide_client_id(reply: &mut Vec<u8>) {
+    const FIELD: &[u8] = b"\nid\r\n:";
+    let Some(field) = reply.windows(FIELD.len()).position(|part| part == FIELD) else { return };
+    let start = field + FIELD.len();
+    let digits = reply[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
+    reply.splice(start..start + digits, *b"0");
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,6 +172,16 @@ mod tests {
             batch.requests().iter().map(|it| (it.verb, &*it.name, it.ttl)).collect();
         assert_eq!(requests, [(Verb::Release, "a", None), (Verb::Acquire, "b", Some(20))]);
         assert_eq!([0, 1].map(|at| reply(Value::Text(b",granted 7"), at)), ["failed", "granted 7"]);
+    }
+
+    #[test]
+    fn only_the_client_id_of_a_hello_is_hidden() {
+        let hello = |id| format!("%2\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:{id}\r\n").into_bytes();
+        let refusal = b"-NOPERM no\r\n".to_vec();
+        for (mut reply, expected) in [(hello(1234), hello(0)), (refusal.clone(), refusal)] {
+            hide_client_id(&mut reply);
+            assert_eq!(reply, expected);
+        }
     }
 
     #[test]
