@@ -11,6 +11,7 @@ mod contention;
 mod handshake;
 mod late_polls;
 mod reuse;
+mod salt;
 mod server;
 mod wake_ups;
 

@@ -13,6 +13,8 @@ pub(super) struct Server {
     pub(super) has_aof: bool,
     /// The name of the field that reveals the product, such as `valkey_version`.
     pub(super) product: &'static str,
+    /// The ID that `HELLO` shows.
+    pub(super) client_id: Option<u64>,
     /// Commands that start with one of these get `refusal`.
     pub(super) hidden: &'static [&'static str],
     pub(super) refusal: &'static str,
@@ -26,6 +28,7 @@ impl Server {
         version: "6.2.14",
         has_aof: true,
         product: "valkey_version",
+        client_id: None,
         hidden: &[],
         refusal: "-NOPERM no\r\n",
     };
@@ -67,8 +70,11 @@ impl Server {
             }
             ["PUBSUB", "NUMSUB", channel] => format!("*2\r\n{}:0\r\n", bulk(channel)),
             ["HELLO", protocol] => {
-                let header = if protocol == "3" { "%6" } else { "*12" };
+                let header = if protocol == "3" { "%7" } else { "*14" };
+                let id =
+                    self.client_id.map_or(pair("other", "1"), |id| format!("+id\r\n:{id}\r\n"));
                 let fields = [
+                    id,
                     pair("version", version),
                     pair(product, "9"),
                     pair("mode", mode),

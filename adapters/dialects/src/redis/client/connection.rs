@@ -10,6 +10,7 @@ use super::{
     handshake::Handshake,
     options::Options,
     request::{BUFFER, LONGEST_NAME, check_name},
+    salt::Salt,
     session::{Need, Session},
     setup::Setup as _,
     wake_ups::WakeUps,
@@ -42,6 +43,7 @@ pub struct Connection<T> {
     request: Option<(OpId, RequestKind)>,
     /// The waiter's ID and age, if the request is a waiter's acquire or cancels its reservation.
     seniority: Option<Seniority>,
+    salt: Salt,
     reply: Option<Reply>,
     /// Whether a renewal has been sent on this socket.
     has_renewed: bool,
@@ -57,6 +59,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             number: 0,
             request: None,
             seniority: None,
+            salt: Salt::Off,
             reply: None,
             has_renewed: false,
         }
@@ -186,6 +189,13 @@ impl<T: AsRef<[u8]>> Connection<T> {
         let slots = self.buffer.iter_mut().skip(self.name_start);
         for (slot, byte) in slots.zip(name) {
             *slot = *byte;
+        }
+    }
+
+    /// Salts the nonces of the next acquire. If the last one has left a request behind, its salt stays.
+    pub(super) const fn renew_salt(&mut self) {
+        if !self.is_busy() {
+            self.salt = Salt::Undecided;
         }
     }
 
@@ -330,9 +340,15 @@ impl<T: AsRef<[u8]>> Connection<T> {
         }
 
         let (space, name) = self.buffer.split_at_mut_checked(self.name_start)?;
-        let Some((_, kind)) = self.request else { return self.session.write(None, space) };
+        let Some((_, mut kind)) = self.request else { return self.session.write(None, space) };
+        if self.session.is_ready() {
+            self.salt.decide(self.session.setup.handshake.client_id);
+        }
+        let mut seniority = self.seniority;
+        self.salt.apply(&mut kind, &mut seniority);
+
         // It is borrowed in place, because each move would leave a copy on the stack.
-        let mut command = match self.seniority {
+        let mut command = match seniority {
             Some(seniority) => {
                 let namespace = self.session.setup.handshake.options.namespace();
                 reservation::command(namespace, Layout::Standalone, name, kind, seniority)

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::redis::{
     Arg, ErrorReply, Layout, Namespace,
+    resp::number,
     settings::{Query, Settings, SettingsIssue},
 };
 
@@ -50,6 +51,8 @@ pub struct Handshake<T> {
     pub(super) options: Options<T>,
     pub(super) wants_resp3: bool,
     pub(super) is_resp3: bool,
+    /// The ID that `HELLO` gave this socket, or 0 if it gave none.
+    pub(super) client_id: u64,
     /// The unanswered commands of the current pipeline.
     pending: Commands,
     /// The commands of all pipelines on this socket.
@@ -88,6 +91,7 @@ enum Field {
     Role,
     Version,
     Protocol,
+    ClientId,
     Other,
 }
 
@@ -98,6 +102,7 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             options,
             wants_resp3: false,
             is_resp3: false,
+            client_id: 0,
             pending: ALWAYS,
             requested: 0,
             is_info_refused: false,
@@ -155,13 +160,16 @@ impl<T: AsRef<[u8]>> Handshake<T> {
             Field::Role => self.settings.read_hello(b"role", text),
             Field::Version => self.settings.read_version(text),
             Field::Protocol => self.is_resp3 = text == b"3",
-            Field::Other => {}
+            // The list of modules comes later, and may have the same word.
+            Field::ClientId if self.client_id == 0 => self.client_id = number(text).unwrap_or(0),
+            Field::ClientId | Field::Other => {}
         }
         self.field = match text {
             _ if text == b"mode" => Field::Mode,
             _ if text == b"role" => Field::Role,
             _ if text == b"version" => Field::Version,
             _ if text == b"proto" => Field::Protocol,
+            _ if text == b"id" => Field::ClientId,
             _ => Field::Other,
         };
     }
@@ -233,6 +241,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         self.settings = Settings::default();
         self.settings.append_only = self.accepted.and_then(|old| old.settings.append_only);
         self.is_resp3 = false;
+        self.client_id = 0;
         self.is_info_refused = false;
         self.field = Field::Other;
     }

@@ -137,6 +137,9 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// Starts to acquire the lock that was named in [`new`](Self::new).
     /// `entropy` must be random bytes that no other call on any host gets.
     ///
+    /// As a safeguard, the nonces that are sent also depend on the client ID that Redis gave the
+    /// acquire's first socket. Do not rely on that: IDs restart with Redis, and a proxy may hide them.
+    ///
     /// # Errors
     ///
     /// [`UsageError::ZeroEntropy`], and [`UsageError::Busy`] until the [`Event::Closed`] of the previous
@@ -183,6 +186,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.check_idle()?;
 
         self.connection.set_name(name);
+        self.connection.renew_salt();
         self.is_active = true;
         self.is_waiting = true;
         self.is_renewing = false;

@@ -41,6 +41,7 @@ mod options;
 mod reader;
 mod request;
 mod reserving;
+mod salt;
 mod session;
 mod setup;
 mod wake_ups;
