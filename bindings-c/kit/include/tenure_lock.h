@@ -109,7 +109,11 @@ typedef struct {
     uint64_t wait_until;
     uint64_t cleanup_start;
     uint64_t send_start;
+    uint64_t acquire_start;
+    uint64_t last_return;
+    uint64_t absence;
     uint64_t last_token;
+    uint32_t retry_pause;
     uint32_t mark;
     uint32_t connection;
     uint16_t output_length;
@@ -119,6 +123,7 @@ typedef struct {
     uint8_t link;
     uint8_t outcome;
     bool has_forgotten_token;
+    bool has_kept_link_waiting;
     uint8_t entropy[16];
     uint8_t input[128];
     uint8_t output[TENURE_ACTION_BUFFER];
@@ -133,11 +138,14 @@ tenure_lock_status tenure_lock_init(tenure_lock *lock, const tenure_lock_options
 //
 // While an acquire is pending, this continues it with its first `wait_ms`. While the lock is held or
 // LOST, it is tenure_lock_service(lock, 0): the lock is not recursive. Otherwise it starts a new
-// acquire at once, even if tenure_lock_service() has just returned BUSY or FAILED.
+// acquire, even if tenure_lock_service() has just returned BUSY or FAILED.
+//
+// If the last acquire got no grant, the new one is PENDING until a pause after that one's start has
+// passed: about 125 ms, doubling to at most 1 s. Its `wait_ms` counts from the end of the pause.
 tenure_lock_status tenure_lock_acquire(tenure_lock *lock, uint32_t wait_ms, uint32_t timeout_ms);
 
-// Renews the lease when that is due, or continues an acquire or a release. Call it at least every
-// thirtieth of the TTL.
+// Renews the lease when that is due, or continues an acquire or a release. Call it at least five
+// times per attempt timeout, which is every second by default.
 //
 // Returns OK only if the lock is held and the work may continue. While the result is OK or PENDING, it
 // blocks until that changes or `timeout_ms` has passed. With any other result it returns at once.

@@ -26,6 +26,18 @@
 // Enough for the replies of a handshake. A flood of wake-ups must not keep a call from returning.
 #define MOST_BUFFERS_PER_TURN 64
 
+// Each acquire opens a connection. So after one without a grant, the next starts no earlier than a pause
+// after its start. The pause doubles, up to that between the polls of a long wait.
+#define FIRST_RETRY_PAUSE_US UINT32_C(125000)
+#define LONGEST_RETRY_PAUSE_US UINT32_C(1000000)
+
+// How often the program must call for a handshake and a request to fit into one attempt timeout.
+#define CALLS_PER_ATTEMPT 5
+
+// A program that stays away for this part of the TTL can lose its lease on a healthy server.
+#define FATAL_ABSENCES_PER_TTL 4
+
+#define CALLED_TOO_LATE "the program called too late: call the kit at least five times per attempt timeout"
 #define NOT_CONFIRMED "the server did not confirm the release, so a lease may stay until it expires"
 
 // What the program has asked for.
@@ -170,7 +182,8 @@ static void drop_link(tenure_lock *lock) {
     tenure_redis_lock_closed(&lock->machine, now(lock), lock->connection);
 }
 
-static void continue_connect(tenure_lock *lock, uint32_t timeout_ms) {
+// Returns whether the connection is open.
+static bool continue_connect(tenure_lock *lock, uint32_t timeout_ms) {
     int result = lock->options.host.connect(lock->options.host.context, timeout_ms);
     if (result < 0) {
         drop_link(lock);
@@ -178,11 +191,14 @@ static void continue_connect(tenure_lock *lock, uint32_t timeout_ms) {
         lock->link = LINK_OPEN;
         tenure_redis_lock_connected(&lock->machine, now(lock), lock->connection);
     }
+    return result > 0;
 }
 
-// Writes until the output is sent or the link is full. Only the first write may wait.
-static void continue_send(tenure_lock *lock, uint32_t timeout_ms) {
+// Writes until the output is sent or the link is full. Only the first write may wait. Returns whether
+// the link took any bytes without failing.
+static bool continue_send(tenure_lock *lock, uint32_t timeout_ms) {
     const tenure_lock_host *host = &lock->options.host;
+    bool has_written = false;
     while (is_sending(lock)) {
         size_t unsent = (size_t)(lock->output_length - lock->output_sent);
         int count = host->send(host->context, lock->output + lock->output_sent, unsent, timeout_ms);
@@ -191,20 +207,22 @@ static void continue_send(tenure_lock *lock, uint32_t timeout_ms) {
         }
         if (count < 0 || (size_t)count > unsent) {
             drop_link(lock);
-            return;
+            return false;
         }
         lock->output_sent = (uint16_t)(lock->output_sent + count);
+        has_written = true;
         timeout_ms = 0;
     }
 
     if (is_sending(lock) && time_left(lock, lock->send_start, attempt_timeout(lock)) == 0) {
         drop_link(lock);
     }
+    return has_written;
 }
 
 // Fills the input buffer before it passes that on, because a late reply counts only if it is complete.
-// Only the first read may wait. Returns whether more may have arrived.
-static bool receive_buffer(tenure_lock *lock, uint32_t timeout_ms) {
+// Only the first read may wait. Returns the number of bytes.
+static size_t receive_buffer(tenure_lock *lock, uint32_t timeout_ms) {
     const tenure_lock_host *host = &lock->options.host;
     size_t length = 0;
     bool has_failed = false;
@@ -225,27 +243,70 @@ static bool receive_buffer(tenure_lock *lock, uint32_t timeout_ms) {
     if (has_failed) {
         drop_link(lock);
     }
-    return length == sizeof lock->input;
+    return length;
 }
 
-static void receive_input(tenure_lock *lock, uint32_t timeout_ms) {
-    bool has_more = receive_buffer(lock, timeout_ms);
-    for (int buffers = 1; has_more && buffers < MOST_BUFFERS_PER_TURN; buffers++) {
-        has_more = receive_buffer(lock, 0);
+// Returns whether any bytes came.
+static bool receive_input(tenure_lock *lock, uint32_t timeout_ms) {
+    size_t length = receive_buffer(lock, timeout_ms);
+    bool has_received = length > 0;
+    for (int buffers = 1; length == sizeof lock->input && buffers < MOST_BUFFERS_PER_TURN; buffers++) {
+        length = receive_buffer(lock, 0);
     }
+    return has_received;
 }
 
-// Does the I/O that the connection is waiting for, or sleeps if there is no connection.
-static void exchange(tenure_lock *lock, uint32_t timeout_ms) {
+// Does the I/O that the connection is waiting for, or sleeps if there is no connection. Returns whether
+// the connection made progress.
+static bool exchange(tenure_lock *lock, uint32_t timeout_ms) {
     if (lock->link == LINK_CONNECTING) {
-        continue_connect(lock, timeout_ms);
-    } else if (is_sending(lock)) {
-        continue_send(lock, timeout_ms);
-    } else if (lock->link == LINK_OPEN) {
-        receive_input(lock, timeout_ms);
-    } else if (timeout_ms > 0) {
+        return continue_connect(lock, timeout_ms);
+    }
+    if (is_sending(lock)) {
+        return continue_send(lock, timeout_ms);
+    }
+    if (lock->link == LINK_OPEN) {
+        return receive_input(lock, timeout_ms);
+    }
+    if (timeout_ms > 0) {
         lock->options.host.receive(lock->options.host.context, lock->input, sizeof lock->input, timeout_ms);
     }
+    return false;
+}
+
+// Late calls
+
+// Does the I/O that has waited for this call, and notes how long the program was away. That comes before
+// any poll, which would time out a reply that has arrived.
+static void begin_call(tenure_lock *lock) {
+    uint64_t time = now(lock);
+    lock->absence = time > lock->last_return ? time - lock->last_return : 0;
+
+    bool was_link_ready = exchange(lock, 0);
+    lock->has_kept_link_waiting = was_link_ready && lock->absence * CALLS_PER_ATTEMPT > attempt_timeout(lock);
+}
+
+// From here on, the program's absence explains no failure.
+static void forget_absence(tenure_lock *lock) {
+    lock->absence = 0;
+    lock->has_kept_link_waiting = false;
+}
+
+// It takes less flash than strncmp().
+static bool starts_with(const char *text, const char *start) {
+    while (*start != '\0' && *start == *text) {
+        start++;
+        text++;
+    }
+    return *start == '\0';
+}
+
+// The state machine cannot tell a slow server from a reply that nobody read, so it blames the server for
+// each timeout. Its errors have no codes.
+static void report_error(const tenure_lock *lock, const char *error) {
+    bool is_timeout = starts_with(error, "Redis did not reply") || starts_with(error, "cannot connect") ||
+                      starts_with(error, "the reply from Redis stopped");
+    report(lock, is_timeout && lock->has_kept_link_waiting ? CALLED_TOO_LATE : error);
 }
 
 // The life of one acquire
@@ -266,7 +327,18 @@ static bool draw_entropy(tenure_lock *lock) {
     return !is_repeated;
 }
 
+// Returns the time until the next acquire may start. It is up to a quarter shorter at random, so that
+// devices do not retry in step.
+static uint64_t pause_left(const tenure_lock *lock) {
+    uint32_t jitter = lock->retry_pause / 4 / UINT8_MAX * lock->entropy[0];
+    return time_left(lock, lock->acquire_start, lock->retry_pause - jitter);
+}
+
 static void start_acquire(tenure_lock *lock) {
+    uint32_t doubled = (uint32_t)smaller(2 * lock->retry_pause, LONGEST_RETRY_PAUSE_US);
+    lock->retry_pause = doubled == 0 ? FIRST_RETRY_PAUSE_US : doubled;
+    lock->acquire_start = now(lock);
+
     if (lock->phase == PHASE_ABANDONED) {
         init_machine(lock); // It has accepted these options before.
         lock->phase = PHASE_IDLE;
@@ -283,6 +355,21 @@ static void start_acquire(tenure_lock *lock) {
         lock->claim = CLAIM_NONE;
         lock->outcome = TENURE_LOCK_FAILED;
     }
+}
+
+// Starts a queued acquire once the last one has been cleaned up, and its pause is over. Returns what is
+// left of that pause, or TENURE_NEVER if nothing waits for it.
+static uint64_t start_queued_acquire(tenure_lock *lock) {
+    if (lock->claim != CLAIM_QUEUED || is_running(lock)) {
+        return TENURE_NEVER;
+    }
+
+    uint64_t left = pause_left(lock);
+    if (left > 0) {
+        return left;
+    }
+    start_acquire(lock);
+    return TENURE_NEVER;
 }
 
 static void start_cleanup(tenure_lock *lock) {
@@ -307,17 +394,11 @@ static void note_grant(tenure_lock *lock, uint64_t token) {
     }
     lock->has_forgotten_token = false;
     lock->last_token = token;
+    lock->retry_pause = 0;
 
     if (lock->claim == CLAIM_ACQUIRING) {
         lock->claim = CLAIM_GRANTED;
     }
-}
-
-static void note_loss(tenure_lock *lock, const char *cause) {
-    if (lock->outcome != TENURE_LOCK_LOST) {
-        report(lock, cause);
-    }
-    lock->outcome = TENURE_LOCK_LOST;
 }
 
 static const char *loss_cause(uint64_t reason) {
@@ -328,6 +409,20 @@ static const char *loss_cause(uint64_t reason) {
         return "the clock went back";
     default:
         return "the lease was not renewed in time";
+    }
+}
+
+static void note_loss(tenure_lock *lock, uint64_t reason) {
+    if (lock->outcome == TENURE_LOCK_LOST) {
+        return;
+    }
+    lock->outcome = TENURE_LOCK_LOST;
+
+    bool was_away = lock->absence >= microseconds(lock->options.ttl_ms / FATAL_ABSENCES_PER_TTL);
+    if (reason == TENURE_LOSS_EXPIRED && was_away) {
+        report(lock, "the lease was not renewed in time, because the program called too late");
+    } else {
+        report(lock, loss_cause(reason));
     }
 }
 
@@ -351,6 +446,7 @@ static void perform(tenure_lock *lock, uint32_t action, uint64_t value) {
     case TENURE_ACTION_CONNECT:
         lock->connection = (uint32_t)value;
         lock->link = LINK_CONNECTING;
+        lock->has_kept_link_waiting = false;
         continue_connect(lock, 0);
         break;
     case TENURE_ACTION_SEND:
@@ -363,17 +459,19 @@ static void perform(tenure_lock *lock, uint32_t action, uint64_t value) {
         close_link(lock);
         break;
     case TENURE_ACTION_WARNING:
-    case TENURE_ACTION_ERROR:
         report(lock, (const char *)lock->output);
+        break;
+    case TENURE_ACTION_ERROR:
+        report_error(lock, (const char *)lock->output);
         break;
     case TENURE_ACTION_ACQUIRED:
         note_grant(lock, value);
         break;
     case TENURE_ACTION_STOPPING:
-        note_loss(lock, loss_cause(TENURE_LOSS_EXPIRED));
+        note_loss(lock, TENURE_LOSS_EXPIRED);
         break;
     case TENURE_ACTION_LOST:
-        note_loss(lock, loss_cause(value));
+        note_loss(lock, value);
         start_cleanup(lock);
         break;
     case TENURE_ACTION_DENIED:
@@ -449,6 +547,29 @@ static tenure_lock_status current_status(const tenure_lock *lock) {
     return (tenure_lock_status)lock->outcome;
 }
 
+// Runs the lock until its status is no longer `first`, or the timeout has passed.
+static tenure_lock_status run(tenure_lock *lock, tenure_lock_status first, uint32_t timeout_ms) {
+    bool may_block = first == TENURE_LOCK_OK || first == TENURE_LOCK_PENDING;
+    uint64_t timeout = may_block ? microseconds(timeout_ms) : 0;
+    uint64_t start = now(lock);
+    for (;;) {
+        uint64_t wait = start_queued_acquire(lock);
+        if (is_running(lock)) {
+            wait = perform_actions(lock);
+            wait = smaller(wait, limit_cleanup(lock));
+        }
+        forget_absence(lock);
+
+        tenure_lock_status status = current_status(lock);
+        uint64_t left = time_left(lock, start, timeout);
+        if (status != first || left == 0) {
+            lock->last_return = now(lock);
+            return status;
+        }
+        exchange(lock, callback_timeout(smaller(wait, left)));
+    }
+}
+
 // The public functions
 
 tenure_lock_status tenure_lock_init(tenure_lock *lock, const tenure_lock_options *options) {
@@ -486,7 +607,8 @@ tenure_lock_status tenure_lock_acquire(tenure_lock *lock, uint32_t wait_ms, uint
 
     if (lock->claim == CLAIM_NONE) {
         bool has_deadline = wait_ms != 0 && wait_ms != TENURE_LOCK_FOREVER;
-        lock->wait_until = has_deadline ? now(lock) + microseconds(wait_ms) : microseconds(wait_ms);
+        uint64_t start = now(lock) + pause_left(lock);
+        lock->wait_until = has_deadline ? start + microseconds(wait_ms) : microseconds(wait_ms);
         lock->claim = CLAIM_QUEUED;
     }
     return tenure_lock_service(lock, timeout_ms);
@@ -498,26 +620,8 @@ tenure_lock_status tenure_lock_service(tenure_lock *lock, uint32_t timeout_ms) {
         return first;
     }
 
-    bool may_block = first == TENURE_LOCK_OK || first == TENURE_LOCK_PENDING;
-    uint64_t timeout = may_block ? microseconds(timeout_ms) : 0;
-    uint64_t start = now(lock);
-    uint64_t wait = 0;
-    for (;;) {
-        // Input comes before the poll, which would time out a reply that has waited for this call.
-        exchange(lock, callback_timeout(wait));
-        if (lock->claim == CLAIM_QUEUED && !is_running(lock)) {
-            start_acquire(lock);
-        }
-        wait = perform_actions(lock);
-        wait = smaller(wait, limit_cleanup(lock));
-
-        tenure_lock_status status = current_status(lock);
-        uint64_t left = time_left(lock, start, timeout);
-        if (status != first || left == 0) {
-            return status;
-        }
-        wait = smaller(wait, left);
-    }
+    begin_call(lock);
+    return run(lock, first, timeout_ms);
 }
 
 tenure_lock_status tenure_lock_release(tenure_lock *lock, uint32_t timeout_ms) {
@@ -526,10 +630,10 @@ tenure_lock_status tenure_lock_release(tenure_lock *lock, uint32_t timeout_ms) {
     }
 
     // A reply that is waiting may tell that the lease is gone, or save the connection from a timeout.
-    exchange(lock, 0);
+    begin_call(lock);
     if (lock->claim == CLAIM_GRANTED && tenure_lock_should_stop(lock)) {
         perform_actions(lock); // Reports the exact cause, if the state machine knows it.
-        note_loss(lock, loss_cause(TENURE_LOSS_EXPIRED));
+        note_loss(lock, TENURE_LOSS_EXPIRED);
     } else if (lock->claim == CLAIM_QUEUED) {
         lock->outcome = TENURE_LOCK_NOT_HELD;
     }
@@ -540,7 +644,7 @@ tenure_lock_status tenure_lock_release(tenure_lock *lock, uint32_t timeout_ms) {
         start_cleanup(lock);
     }
 
-    tenure_lock_status status = tenure_lock_service(lock, timeout_ms);
+    tenure_lock_status status = run(lock, current_status(lock), timeout_ms);
     if (status == TENURE_LOCK_PENDING || status == TENURE_LOCK_LOST || status == TENURE_LOCK_INVALID) {
         return status;
     }

@@ -47,6 +47,10 @@ static bool has_logged(const client *it, const char *text) {
     return strstr(it->host.last_message, text) != NULL;
 }
 
+static bool has_ever_logged(const client *it, const char *text) {
+    return strstr(it->host.first_messages, text) != NULL;
+}
+
 static void delete_all_leases(void) {
     static const uint8_t command[] = "FLUSHALL\r\n";
     faulty_host admin;
@@ -160,7 +164,7 @@ static void the_checks_read_the_clock(void) {
 
     CHECK(tenure_lock_acquire(lock, FOREVER, FOREVER) == TENURE_LOCK_LOST);
     CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_LOST);
-    CHECK(has_logged(&first, "not renewed"));
+    CHECK(has_logged(&first, "not renewed") && has_logged(&first, "called too late"));
 }
 
 static void a_late_and_split_reply_renews(void) {
@@ -188,6 +192,7 @@ static void outage_stops_the_work_on_time(const char *name, bool *fault) {
 
     CHECK(tenure_lock_service(lock, FOREVER) == TENURE_LOCK_LOST);
     CHECK(first.host.now_ms <= start + TTL - GRACE && tenure_lock_token(lock) != 0);
+    CHECK(has_logged(&first, "not renewed") && !has_logged(&first, "called too late"));
     CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_LOST);
     CHECK(!first.host.has_connection);
 }
@@ -265,6 +270,165 @@ static void a_refused_login_is_logged_without_the_password(void) {
     CHECK(has_logged(&first, "WRONGPASS") && !has_logged(&first, "opensesame"));
 }
 
+static void devices_with_bad_entropy_exclude_each_other(const char *name, random_mode random) {
+    static client devices[8];
+    for (uint8_t index = 0; index < 8; index++) {
+        tenure_lock *lock = start(&devices[index], name);
+        devices[index].host.random = random;
+        devices[index].host.serial_number = (uint8_t)(index + 1);
+        CHECK(tenure_lock_acquire(lock, 0, FOREVER) == (index == 0 ? TENURE_LOCK_OK : TENURE_LOCK_BUSY));
+    }
+
+    // The holder renews and releases on a new connection, which has another client ID.
+    client *holder = &devices[0];
+    holder->host.failures_per_thousand = 1000;
+    CHECK(tenure_lock_service(&holder->lock, 0) == TENURE_LOCK_OK);
+    holder->host.failures_per_thousand = 0;
+    holder->host.now_ms += RENEWAL_IS_DUE;
+    while (holder->host.connections < 2 || !holder->host.is_open) {
+        CHECK(tenure_lock_service(&holder->lock, 1) == TENURE_LOCK_OK);
+    }
+    CHECK(tenure_lock_release(&holder->lock, FOREVER) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_release(hold(&first, name), FOREVER) == TENURE_LOCK_OK);
+}
+
+static void a_restarted_device_does_not_get_its_old_grant(void) {
+    for (int boot = 0; boot < 2; boot++) {
+        tenure_lock *lock = start(&first, "power cut");
+        first.host.random = RANDOM_REPEATS;
+        CHECK(tenure_lock_acquire(lock, 0, FOREVER) == (boot == 0 ? TENURE_LOCK_OK : TENURE_LOCK_BUSY));
+        first.host.real.close(&first.host.server);
+    }
+}
+
+// Repeats an acquire of `first` for ten seconds. Each must end with `expected`.
+static void retries_are_paced(uint32_t wait_ms, tenure_lock_status expected) {
+    uint64_t start = first.host.now_ms;
+    int calls = 0;
+    while (first.host.now_ms < start + 10000) {
+        CHECK(tenure_lock_acquire(&first.lock, wait_ms, FOREVER) == expected);
+        calls++;
+        CHECK(calls <= 18);
+    }
+    CHECK(first.host.connections <= 18);
+}
+
+static void each_kind_of_retry_is_paced(void) {
+    tenure_lock *holder = hold(&second, "paced");
+    start(&first, "paced");
+    retries_are_paced(0, TENURE_LOCK_BUSY);
+    CHECK(tenure_lock_release(holder, FOREVER) == TENURE_LOCK_OK);
+
+    prepare(&first, "paced");
+    first.options.user = "nobody";
+    first.options.password = "wrong";
+    CHECK(tenure_lock_init(&first.lock, &first.options) == TENURE_LOCK_OK);
+    retries_are_paced(FOREVER, TENURE_LOCK_FAILED);
+
+    start(&first, "paced");
+    first.host.refuses_connects = true;
+    retries_are_paced(1, TENURE_LOCK_FAILED);
+
+    start(&first, "paced");
+    first.host.random = RANDOM_FAILS;
+    retries_are_paced(0, TENURE_LOCK_FAILED);
+}
+
+static void the_pause_blocks_no_call_and_ends_with_a_grant(void) {
+    tenure_lock *lock = start(&first, "pause");
+    first.host.random = RANDOM_FAILS;
+    for (int failures = 0; failures < 10; failures++) {
+        CHECK(tenure_lock_acquire(lock, 0, FOREVER) == TENURE_LOCK_FAILED);
+    }
+    first.host.random = RANDOM_WORKS;
+
+    uint64_t start = first.host.now_ms;
+    CHECK(tenure_lock_acquire(lock, 0, 0) == TENURE_LOCK_PENDING);
+    CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
+    CHECK(first.host.now_ms == start);
+    CHECK(tenure_lock_acquire(lock, 0, 700) == TENURE_LOCK_PENDING);
+    CHECK(first.host.now_ms == start + 700 && first.host.connections == 0);
+
+    // From here on the clock stands still, so a pause would never end.
+    first.host.now_ms = start + 1000;
+    for (int round = 1; round <= 2; round++) {
+        tenure_lock_status status = tenure_lock_acquire(lock, 0, 0);
+        CHECK(first.host.connections == round);
+        while (status == TENURE_LOCK_PENDING) {
+            status = tenure_lock_service(lock, 0);
+        }
+        CHECK(status == TENURE_LOCK_OK);
+        while (tenure_lock_release(lock, 0) == TENURE_LOCK_PENDING) {
+        }
+    }
+}
+
+static void a_wait_begins_after_the_pause(void) {
+    tenure_lock *lock = start(&first, "wait after a pause");
+    first.host.random = RANDOM_FAILS;
+    CHECK(tenure_lock_acquire(lock, 0, FOREVER) == TENURE_LOCK_FAILED);
+
+    // The first pause takes 94 to 125 ms, and a silent server then takes the whole wait.
+    first.host.random = RANDOM_WORKS;
+    first.host.hides_replies = true;
+    CHECK(tenure_lock_acquire(lock, 400, FOREVER) == TENURE_LOCK_FAILED);
+    CHECK(first.host.now_ms >= 94 + 400 * 7 / 8 && first.host.now_ms <= 125 + 400);
+}
+
+// Tries once with `first`, and lets `period_ms` pass between the calls. A reply always arrives before the
+// next call. Returns the result.
+static tenure_lock_status try_with_calls_every(uint32_t period_ms) {
+    tenure_lock_status status = tenure_lock_acquire(&first.lock, 0, 0);
+    while (status == TENURE_LOCK_PENDING) {
+        if (first.host.is_open) {
+            faulty_host_await_reply(&first.host);
+        }
+        first.host.now_ms += period_ms;
+        status = tenure_lock_service(&first.lock, 0);
+    }
+    return status;
+}
+
+static void rare_calls_are_blamed_on_the_program(void) {
+    const uint32_t periods[] = {ATTEMPT / 2, ATTEMPT, 10 * ATTEMPT};
+    for (size_t index = 0; index < sizeof periods / sizeof *periods; index++) {
+        start(&first, "rare calls");
+        CHECK(try_with_calls_every(periods[index]) == TENURE_LOCK_FAILED);
+        CHECK(has_ever_logged(&first, "called too late") && !has_ever_logged(&first, "Redis"));
+    }
+
+    // The connect finishes while the program is away.
+    tenure_lock *lock = start(&first, "rare calls");
+    first.host.stalls_per_thousand = 1000;
+    CHECK(tenure_lock_acquire(lock, FOREVER, 0) == TENURE_LOCK_PENDING);
+    first.host.stalls_per_thousand = 0;
+    while (first.host.real.connect(&first.host.server, 1000) == 0) {
+    }
+    first.host.now_ms += ATTEMPT;
+    CHECK(tenure_lock_service(lock, 0) == TENURE_LOCK_PENDING);
+    CHECK(has_ever_logged(&first, "called too late") && !has_ever_logged(&first, "Redis"));
+    CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
+
+    // So does the reply to a release.
+    lock = hold(&first, "rare calls");
+    CHECK(tenure_lock_release(lock, 0) == TENURE_LOCK_PENDING);
+    faulty_host_await_reply(&first.host);
+    first.host.now_ms += ATTEMPT;
+    CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
+    CHECK(has_ever_logged(&first, "called too late") && !has_ever_logged(&first, "Redis"));
+}
+
+// `fault` is one of the faults of `first`, and `message` what it must cause.
+static void an_outage_is_blamed_on_the_server(bool *fault, const char *message) {
+    const uint32_t periods[] = {ATTEMPT / 10, 2 * ATTEMPT};
+    for (size_t index = 0; index < sizeof periods / sizeof *periods; index++) {
+        start(&first, "outage");
+        *fault = true;
+        CHECK(try_with_calls_every(periods[index]) == TENURE_LOCK_FAILED);
+        CHECK(has_ever_logged(&first, message) && !has_ever_logged(&first, "called too late"));
+    }
+}
+
 // Makes one random call. Returns whether the client may then work.
 static bool make_random_call(client *it) {
     uint32_t timeout = (uint32_t)(rand() % 3) * 150;
@@ -336,6 +500,15 @@ int main(int argc, char **argv) {
     a_release_reveals_a_loss();
     bad_random_bytes_are_refused();
     a_refused_login_is_logged_without_the_password();
+    devices_with_bad_entropy_exclude_each_other("constant", RANDOM_REPEATS);
+    devices_with_bad_entropy_exclude_each_other("serial numbers", RANDOM_IS_SERIAL_NUMBER);
+    a_restarted_device_does_not_get_its_old_grant();
+    each_kind_of_retry_is_paced();
+    the_pause_blocks_no_call_and_ends_with_a_grant();
+    a_wait_begins_after_the_pause();
+    rare_calls_are_blamed_on_the_program();
+    an_outage_is_blamed_on_the_server(&first.host.hides_replies, "did not reply");
+    an_outage_is_blamed_on_the_server(&first.host.refuses_connects, "cannot connect");
 
     int held = 0;
     for (unsigned seed = 0; seed < 20; seed++) {

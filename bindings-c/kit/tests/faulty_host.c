@@ -104,6 +104,11 @@ static bool faulty_random(void *context, uint8_t *bytes, size_t length) {
         memset(bytes, host->random == RANDOM_IS_ZERO ? 0 : 7, length);
         return true;
     }
+    if (host->random == RANDOM_IS_SERIAL_NUMBER) {
+        memset(bytes, 0, length);
+        bytes[0] = host->serial_number;
+        return true;
+    }
     return host->real.random(&host->server, bytes, length) && host->random == RANDOM_WORKS;
 }
 
@@ -111,6 +116,9 @@ static void record_message(void *context, const char *message) {
     faulty_host *host = context;
     CHECK(strlen(message) > 0 && strlen(message) < sizeof host->last_message);
     strcpy(host->last_message, message);
+
+    size_t used = strlen(host->first_messages);
+    snprintf(host->first_messages + used, sizeof host->first_messages - used, "%s\n", message);
 }
 
 tenure_lock_host faulty_host_init(faulty_host *host, uint16_t port) {

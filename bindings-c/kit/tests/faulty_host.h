@@ -15,7 +15,7 @@
         }                                                                   \
     } while (0)
 
-typedef enum { RANDOM_WORKS, RANDOM_FAILS, RANDOM_IS_ZERO, RANDOM_REPEATS } random_mode;
+typedef enum { RANDOM_WORKS, RANDOM_FAILS, RANDOM_IS_ZERO, RANDOM_REPEATS, RANDOM_IS_SERIAL_NUMBER } random_mode;
 
 typedef struct {
     // Faults, which a test may change at any time.
@@ -26,6 +26,7 @@ typedef struct {
     bool blocks_sends;
     bool hides_replies;
     random_mode random;
+    uint8_t serial_number;
 
     // Only a callback that times out, or the test, advances this clock.
     uint64_t now_ms;
@@ -37,6 +38,7 @@ typedef struct {
     bool has_connection;
     bool is_open;
     char last_message[TENURE_ACTION_BUFFER];
+    char first_messages[8 * TENURE_ACTION_BUFFER]; // As many as fit.
 
     tenure_lock_socket server;
     tenure_lock_host real;
