@@ -10,9 +10,13 @@ use axum::{
 };
 use sqlx::{PgConnection, PgPool};
 use tenure_lite::{Client, Error, FencedError, Guard, Sqlx, Tokio};
-use tokio::net::TcpListener;
+use tokio::{
+    net::TcpListener,
+    signal::unix::{SignalKind, signal},
+};
 
 const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 struct App {
@@ -26,12 +30,33 @@ async fn main() -> anyhow::Result<()> {
     let table = "CREATE TABLE IF NOT EXISTS payments (order_id bigint, number bigint)";
     sqlx::query(table).execute(&pool).await?;
 
-    let app = App { locks: tenure_lite::sqlx(pool.clone())?, pool };
+    let locks = tenure_lite::sqlx(pool.clone())?;
+    let app = App { locks: locks.clone(), pool };
     let router = Router::new().route("/orders/{id}/pay", post(pay)).with_state(app);
 
+    let shutdown = shutdown_signal()?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     println!("listening on {}", listener.local_addr()?);
-    Ok(axum::serve(listener, router).await?)
+    axum::serve(listener, router).with_graceful_shutdown(shutdown).await?;
+
+    // A dropped handler's lock is released by a task, which would end with `main`.
+    if !locks.finish_releases(RELEASE_TIMEOUT).await {
+        eprintln!("some locks were not released, and will expire");
+    }
+    Ok(())
+}
+
+/// Returns a future that completes at SIGINT or SIGTERM.
+fn shutdown_signal() -> anyhow::Result<impl Future<Output = ()>> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+
+    Ok(async move {
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    })
 }
 
 /// If the client disconnects, axum drops this future. The transaction rolls back unless its commit was

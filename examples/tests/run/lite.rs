@@ -3,6 +3,7 @@
 use std::{
     io::{Write as _, read_to_string},
     net::TcpStream,
+    process::Command,
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -23,13 +24,13 @@ use crate::Program;
 /// An instance of the axum example.
 struct Service {
     address: String,
-    _program: Program,
+    program: Program,
 }
 
 impl Service {
     fn start(database: &str) -> Result<Self> {
         let mut program = Program::start(env!("CARGO_BIN_EXE_shared_pool"), &[], "", database)?;
-        Ok(Self { address: program.line()?.replace("listening on ", ""), _program: program })
+        Ok(Self { address: program.line()?.replace("listening on ", ""), program })
     }
 
     /// Sends a request. Dropping the stream disconnects.
@@ -55,6 +56,16 @@ fn wait_until(server: &Server, condition: &str) -> Result<()> {
     Ok(())
 }
 
+/// Makes each payment hang for as long as the table `gate` has a row.
+fn close_gate(server: &Server) -> Result<()> {
+    let gate = "CREATE TABLE gate AS SELECT 1 AS closed";
+    let hang = "CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS \
+        'BEGIN WHILE EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.1); END LOOP; RETURN NEW; END'";
+    let trigger = "CREATE TRIGGER hang AFTER INSERT ON payments EXECUTE FUNCTION hang()";
+    psql(server, &[gate, hang, trigger])?;
+    Ok(())
+}
+
 #[test]
 fn a_client_that_disconnects_during_its_write_frees_the_lock_and_pays_nothing() -> Result<()> {
     let server = postgres::start(&[])?;
@@ -62,13 +73,7 @@ fn a_client_that_disconnects_during_its_write_frees_the_lock_and_pays_nothing() 
     blocking::init(&database)?;
     let service = Service::start(&database)?;
 
-    // An insert hangs for as long as the gate has a row.
-    let gate = "CREATE TABLE gate AS SELECT 1 AS closed";
-    let hang = "CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS \
-        'BEGIN WHILE EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.1); END LOOP; RETURN NEW; END'";
-    let trigger = "CREATE TRIGGER hang AFTER INSERT ON payments EXECUTE FUNCTION hang()";
-    psql(&server, &[gate, hang, trigger])?;
-
+    close_gate(&server)?;
     let request = service.pay()?;
     wait_until(&server, "bool_or(wait_event = 'PgSleep') FROM pg_stat_activity")?;
     assert_busy(&Lock::new(blocking::connect(&database)?, "order:7")?);
@@ -80,6 +85,29 @@ fn a_client_that_disconnects_during_its_write_frees_the_lock_and_pays_nothing() 
     psql(&server, &["DELETE FROM gate"])?;
     assert!(read_to_string(service.pay()?)?.contains("payment 1 of order 7"));
     Ok(())
+}
+
+#[test]
+fn a_shutdown_releases_the_lock_of_a_client_that_disconnects_during_the_drain() -> Result<()> {
+    let server = postgres::start(&[])?;
+    let database = url("postgres", &[server.port()]);
+    blocking::init(&database)?;
+    let service = Service::start(&database)?;
+
+    close_gate(&server)?;
+    let request = service.pay()?;
+    wait_until(&server, "bool_or(wait_event = 'PgSleep') FROM pg_stat_activity")?;
+
+    Command::new("kill").arg(service.program.child.id().to_string()).status()?;
+    let start = Instant::now();
+    while TcpStream::connect(&service.address).is_ok() {
+        ensure!(start.elapsed() < Duration::from_secs(60), "the drain has not begun");
+        sleep(Duration::from_millis(20));
+    }
+
+    drop(request);
+    service.program.finish()?;
+    wait_until(&server, "nonce IS NULL FROM tenure_v1_lease WHERE name = 'order:7'")
 }
 
 #[test]
