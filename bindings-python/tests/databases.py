@@ -1,5 +1,7 @@
 """Fixtures for the application's databases, which have Tenure's tables and a table `counters`."""
 
+import contextlib
+
 import django
 import pymysql
 import pytest
@@ -45,6 +47,16 @@ class Database:
         else:
             sessions = "pg_stat_activity WHERE wait_event_type = 'Lock'"
         return self.sql(f"SELECT count(*) FROM {sessions}") > 0
+
+    @contextlib.contextmanager
+    def locked_fence_table(self):
+        """Keep the whole table of fences locked, as a migration does."""
+        with self._engine.begin() as db:
+            if self.server == "mysql":
+                db.exec_driver_sql("LOCK TABLES tenure_v1_fence WRITE")
+            else:
+                db.exec_driver_sql("LOCK TABLE tenure_v1_fence")
+            yield
 
     def django_settings(self):
         url = sqlalchemy.make_url(self.url)

@@ -48,6 +48,20 @@ async def test_a_successor_waits_for_a_holder_that_is_paused_inside(client, hold
     assert client.server != "postgresql" or "backend" in str(error)
 
 
+@case(ON_SERVERS)
+async def test_a_wait_for_the_locked_table_ends(client, holder, name):
+    installed, new = holder(1), holder(2)
+    await deposit(client, installed)
+
+    with client.database.locked_fence_table():
+        for lease in installed, new:
+            cause = "a lock on the table tenure_v1_fence"
+            await refusal(client, lease, tenure.FenceTimeout, cause, timeout=SHORT)
+
+    await deposit(client, new)
+    assert client.database.total(name) == 2
+
+
 @case()
 async def test_a_loss_after_the_commit_undoes_nothing(client, memory, name):
     lease = memory.lock(name).acquire()
@@ -244,7 +258,7 @@ async def test_a_cancelled_wait_leaves_nothing_behind(client, holder, name):
 async def test_the_block_keeps_the_timeout_of_its_session(client, holder):
     query = {
         "postgresql": "SHOW lock_timeout",
-        "mysql": "SELECT @@innodb_lock_wait_timeout",
+        "mysql": "SELECT concat(@@innodb_lock_wait_timeout, ' ', @@lock_wait_timeout)",
         "sqlite": "PRAGMA busy_timeout",
     }[client.server]
     async with client.fenced(holder(1)) as db:

@@ -100,7 +100,10 @@ impl Database {
         } else if text.ends_with("READ COMMITTED") {
             transaction.is_read_committed = true;
             Some(Ok(Vec::new()))
-        } else if text.contains("pg_stat_activity") {
+        } else if text.contains("pg_locks") {
+            Some(Ok(Vec::new()))
+        } else if text.contains("set_config('tenure.own_lock_timeout'") {
+            transaction.snapshot = Some(self.version);
             Some(Ok(Vec::new()))
         } else if text.contains("INSERT") {
             let highest = self.raise(holder, transaction, statement)?;
@@ -124,13 +127,13 @@ impl Database {
         let wait = Duration::from_millis(number(WAIT_PARAMETER)?);
         assert!(!wait.is_zero() && wait <= WAIT_SLICE);
 
-        let snapshot = *transaction.snapshot.get_or_insert(self.version);
+        assert!(transaction.snapshot.is_some(), "the wait for the table is not limited");
         let from_now = self.now.saturating_add(wait);
         let deadline = *transaction.waits_until.get_or_insert(from_now);
         if self.locked_by.is_some_and(|other| other != holder) {
             return (self.now >= deadline).then_some(Err(LOCK_NOT_AVAILABLE));
         }
-        if snapshot != self.version && !transaction.is_read_committed {
+        if transaction.snapshot != Some(self.version) && !transaction.is_read_committed {
             return Some(Err(SERIALIZATION_FAILURE));
         }
 

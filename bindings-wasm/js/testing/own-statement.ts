@@ -5,6 +5,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 export interface OwnStatement {
   /** Returns a checkpoint's `label` with a description instead of the SQL, or `undefined` if it has no SQL. */
   relabel(label: string): string | undefined;
+  /**
+   * Whether it limits the wait for the next statement. A test's own hooks get no point at it, because replays that 0.1.4
+   * printed count their points without it.
+   */
+  readonly limitsWait?: boolean;
 }
 
 /** @internal */

@@ -26,7 +26,10 @@ const current = new AsyncLocalStorage<Side | undefined>();
  * `label` names the point in a failure's timeline. Outside of an exploration this does nothing.
  */
 export async function checkpoint(label = "a checkpoint"): Promise<void> {
-  const described = beingSent.getStore()?.relabel(String(label));
+  const statement = beingSent.getStore();
+  if (statement?.limitsWait) return;
+
+  const described = statement?.relabel(String(label));
   await currentSide()?.reach(described ?? String(label), { isOwn: described !== undefined });
 }
 

@@ -100,6 +100,7 @@ class ObservedTransaction {
   async query(handle: unknown, text: string, values: string[]): Promise<unknown> {
     const { claims, point } = this.#context;
     const locksFence = text.includes("INSERT INTO tenure_");
+    const limitsWait = !locksFence && text.includes("tenure.own_lock_timeout");
     const endsBlock = !this.#isInstall && this.#admitted === claims.length;
 
     let description = `a statement of the transaction that ${this.#task}`;
@@ -109,7 +110,10 @@ class ObservedTransaction {
     const relabel = (label: string) => textBefore(/\w+/.exec(text)![0], label)?.concat(description);
 
     if (endsBlock) await point("before the commit");
-    const result = await beingSent.run({ relabel }, async () => await this.#client.query(handle, text, values));
+    const result = await beingSent.run(
+      { relabel, limitsWait },
+      async () => await this.#client.query(handle, text, values),
+    );
     if (locksFence) {
       await point(`after ${description}`);
       this.#judge(result);

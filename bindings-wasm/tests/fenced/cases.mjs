@@ -6,7 +6,7 @@ import { describe, test } from "node:test";
 import { LockManager, fenced, memory, postgres } from "tenure";
 
 import { deferred, quiet, until } from "../behaviour/helpers.mjs";
-import { counter, hasWaiter, never, pooledUrl, standIn, url } from "./database.mjs";
+import { counter, hasWaiter, never, pooledUrl, standIn, url, withLockedFenceTable } from "./database.mjs";
 import { OUTCOMES, lostBeforeConnection, sixteenLongBlocks } from "./outcomes.mjs";
 
 const limit = { timeout: 120_000 };
@@ -282,6 +282,18 @@ const CASES = {
     const calls = [cancelled, lease.fenced(db, never)];
     await Promise.all(calls.map((call) => assert.rejects(call, { name: "LeaseLostError" })));
     assert.equal(await total(), 0);
+  },
+
+  async "a wait for the locked table ends"({ db, holder, increment, total }) {
+    const [installed, next] = [await holder(1), await holder(2)];
+    await installed.fenced(db, increment);
+
+    await withLockedFenceTable(async () => {
+      const timedOut = { name: "FenceTimeoutError", message: /a lock on the table tenure_v1_fence.*backend \d+/ };
+      for (const lease of [installed, next])
+        await assert.rejects(lease.fenced(db, { timeout: SHORT }, never), timedOut);
+    });
+    assert.deepEqual([await next.fenced(db, increment), await total()], [2, 2]);
   },
 
   async "the block keeps the timeouts of its session"({ client, db, holder }) {

@@ -64,6 +64,18 @@ export async function counter(t) {
 
 export const hasWaiter = () => admin("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
 
+/** Runs `work` while the whole table of fences is locked. */
+export async function withLockedFenceTable(work) {
+  const client = new pg.Client(url);
+  await client.connect();
+  try {
+    await client.query("BEGIN; LOCK tenure_v1_fence");
+    await work();
+  } finally {
+    await client.end();
+  }
+}
+
 export const standIn = await startStandIn(server.port);
 after(() => standIn.stop());
 

@@ -19,8 +19,10 @@ use super::{
 #[derive(Clone, Copy, Debug)]
 pub struct Attempt {
     progress: Progress,
-    /// How long each statement may wait for a fence's row.
+    /// How long each statement may wait for a fence's row or for the table.
     wait: Duration,
+    /// Whether the call's time is up, so that this transaction only looks for the blocker.
+    has_timed_out: bool,
     /// The statement that is in flight.
     state: State,
     transaction: TransactionId,
@@ -32,6 +34,7 @@ pub struct Attempt {
 /// The statement whose response is awaited.
 #[derive(Clone, Copy, Debug)]
 enum State {
+    FindTableBlocker,
     FindBlocker,
     SetIsolation,
     /// Reads SQLite's timeout for locks, to restore it later.
@@ -61,14 +64,17 @@ impl Attempt {
     #[must_use]
     pub fn start<'a>(call: &Call<'a>, progress: Progress, remaining: Duration) -> (Self, Step<'a>) {
         let wait = remaining.min(WAIT_SLICE);
-        let mut attempt =
-            Self { progress, wait, state: State::FindBlocker, transaction: 0, own_wait: 0 };
-
         let has_timed_out = progress.blocked_at.is_some() && remaining.is_zero();
-        let step = if has_timed_out || progress.stage == Stage::Probe {
-            attempt.find_blocker(call)
-        } else {
+        let state = State::LimitWait;
+        let mut attempt =
+            Self { progress, wait, has_timed_out, state, transaction: 0, own_wait: 0 };
+
+        let step = if !attempt.is_search() {
             attempt.set_isolation(call)
+        } else if call.dialect.server == Server::Postgres {
+            attempt.prepare_wait(call)
+        } else {
+            attempt.found_blocker(call, None)
         };
         (attempt, step)
     }
@@ -82,9 +88,17 @@ impl Attempt {
         };
 
         match self.state {
+            State::FindTableBlocker => match statements::read_table_blocker(row) {
+                Some(blocker) => self.found_blocker(call, Some(blocker)),
+                None => self.find_blocker(call),
+            },
             State::FindBlocker => self.found_blocker(call, statements::read_blocker(row)),
             State::SetIsolation => self.prepare_wait(call),
             State::ReadWait => self.limit_sqlite_wait(row),
+            State::LimitWait if self.has_timed_out => {
+                self.send(State::FindTableBlocker, statements::FIND_TABLE_BLOCKER)
+            }
+            State::LimitWait if self.is_search() => self.find_blocker(call),
             State::LimitWait => self.raise(call, 0),
             State::Raise(_) if is_autocommit => {
                 self.restore_wait(call, Err(Setback::Fail(Error::NoTransaction)))
@@ -99,6 +113,19 @@ impl Attempt {
         }
     }
 
+    /// Returns the statement that follows the one in flight, if it may be sent without waiting for
+    /// that one's response. Both responses then go to [`next`](Self::next), in order.
+    ///
+    /// In PostgreSQL, the second statement has no effect if the first one fails.
+    #[must_use]
+    pub fn pipelined<'a>(mut self, call: &Call<'a>) -> Option<Statement<'a>> {
+        if call.dialect.server != Server::Postgres || !matches!(self.state, State::LimitWait) {
+            return None;
+        }
+        let step = self.next(call, Answer::Done { row: &[], is_autocommit: false });
+        if let Step::Send(statement) = step { Some(statement) } else { None }
+    }
+
     /// Returns the step after the block has ended without an error.
     #[must_use]
     pub fn after_block<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
@@ -106,17 +133,15 @@ impl Attempt {
     }
 
     fn find_blocker<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        let claim = call.claims.get(self.progress.blocked_at.unwrap_or(0));
-        match (call.dialect.server, claim) {
-            (Server::Postgres, Some(claim)) => {
-                self.send(State::FindBlocker, statements::find_blocker(claim.name))
-            }
-            _ => self.found_blocker(call, None),
+        match call.claims.get(self.progress.blocked_at.unwrap_or(0)) {
+            Some(claim) => self.send(State::FindBlocker, statements::find_blocker(claim.name)),
+            None => self.found_blocker(call, None),
         }
     }
 
     fn found_blocker<'a>(&self, call: &Call<'a>, blocker: Option<Blocker>) -> Step<'a> {
-        if let Some(claim) = self.progress.blocked_at {
+        if self.has_timed_out {
+            let claim = self.progress.blocked_at.unwrap_or(0);
             return Step::Fail(Error::Blocked { claim, server: call.dialect.server, blocker });
         }
 
@@ -144,10 +169,12 @@ impl Attempt {
         }
     }
 
-    /// PostgreSQL's check sets and restores its own timeout. The other servers need statements for that.
+    /// PostgreSQL's check restores the timeout itself. The other servers need a statement for that.
     fn prepare_wait<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
         match call.dialect.server {
-            Server::Postgres => self.raise(call, 0),
+            Server::Postgres => {
+                self.send(State::LimitWait, statements::limit_postgres_wait(self.wait))
+            }
             Server::Mysql => self.send(State::LimitWait, statements::LIMIT_MYSQL_WAIT),
             Server::Sqlite => self.send(State::ReadWait, statements::READ_SQLITE_WAIT),
         }
@@ -178,8 +205,12 @@ impl Attempt {
         let (raised, claim) = found.ok_or(Setback::Fail(Error::Garbled))?;
         self.transaction = raised.transaction;
 
-        let is_first_statement = index == 0;
-        let was_open = raised.is_in_savepoint || (is_first_statement && raised.had_written);
+        if raised.is_autocommit {
+            return Err(Setback::Fail(Error::NoTransaction));
+        }
+
+        let is_first_check = index == 0;
+        let was_open = raised.is_in_savepoint || (is_first_check && raised.had_written);
         if was_open && !call.is_in_test_transaction {
             return Err(Setback::Fail(Error::AlreadyOpen));
         }
@@ -235,17 +266,20 @@ impl Attempt {
 
     fn failed<'a>(&mut self, call: &Call<'a>, cause: Cause) -> Step<'a> {
         match (self.state, cause) {
-            (State::FindBlocker, _) if self.progress.blocked_at.is_some() => {
-                self.found_blocker(call, None)
-            }
+            _ if self.has_timed_out => self.found_blocker(call, None),
             (State::Verify, Cause::Aborted) => Step::Fail(Error::Aborted),
             (State::Verify, Cause::NoSavepoint) => Step::Fail(self.ended_early()),
             (State::Verify | State::RestoreWait(_) | State::SetSavepoint, _)
             | (_, Cause::Disconnected) => Step::Fail(Error::Client),
             (State::Raise(index), _) => self.restore_wait(call, Err(self.setback(index, cause))),
-            (State::FindBlocker | State::SetIsolation | State::ReadWait | State::LimitWait, _) => {
-                self.after_check(call, Err(self.setback(0, cause)))
-            }
+            (
+                State::FindTableBlocker
+                | State::FindBlocker
+                | State::SetIsolation
+                | State::ReadWait
+                | State::LimitWait,
+                _,
+            ) => self.after_check(call, Err(self.setback(0, cause))),
         }
     }
 
@@ -263,6 +297,11 @@ impl Attempt {
 
     fn ended_early(&self) -> Error {
         if self.is_install() { Error::NoTransaction } else { Error::Ended }
+    }
+
+    /// Returns whether this transaction only looks for the one that has locked a fence.
+    fn is_search(&self) -> bool {
+        self.has_timed_out || self.progress.stage == Stage::Probe
     }
 
     fn is_install(&self) -> bool {

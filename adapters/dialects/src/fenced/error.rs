@@ -59,6 +59,8 @@ pub struct Blocker {
     /// `None` if the backend is only a guess.
     pub(super) transaction: Option<TransactionId>,
     pub(super) is_idle: bool,
+    /// Whether it locks the whole table, and not only a fence's row.
+    pub(super) locks_table: bool,
 }
 
 impl Error {
@@ -121,14 +123,24 @@ fn write_blocked(
     f.write_str("timed out waiting for the fence, which is blocked by ")?;
 
     match (server, blocker) {
-        (_, Some(Blocker { pid, transaction, is_idle })) => {
+        (_, Some(Blocker { pid, locks_table: true, .. })) => {
+            return write!(
+                f,
+                "a lock on the table tenure_v1_fence, as of VACUUM FULL or a migration: let backend \
+                 {pid} finish, or end it"
+            );
+        }
+        (_, Some(Blocker { pid, transaction, is_idle, .. })) => {
             let doubt = if transaction.is_some() { "" } else { "probably " };
             let state = if is_idle { ", which is idle" } else { "" };
             write!(f, "another transaction, {doubt}that of backend {pid}{state}")?;
         }
         (Server::Postgres, None) => f.write_str("another transaction (see pg_stat_activity)")?,
         (Server::Mysql, None) => {
-            f.write_str("another transaction (see information_schema.INNODB_TRX)")?;
+            f.write_str(
+                "another transaction (see information_schema.INNODB_TRX) or a lock on the table \
+                 tenure_v1_fence (see SHOW PROCESSLIST)",
+            )?;
         }
         (Server::Sqlite, None) => f.write_str("another connection's transaction on the file")?,
     }

@@ -1,5 +1,5 @@
 WITH saved AS MATERIALIZED (
-    SELECT current_setting('lock_timeout') AS own_timeout,
+    SELECT current_setting('tenure.own_lock_timeout', true) AS own_timeout,
         txid_current_if_assigned() IS NOT NULL AS had_written
 ), limited AS MATERIALIZED (
     SELECT set_config('lock_timeout', CAST($1 AS text), true),
@@ -15,5 +15,5 @@ WITH saved AS MATERIALIZED (
 )
 SELECT CAST(token AS text) AS highest, CAST(mod(txid_current(), 4294967296) AS text) AS id,
     CAST(writer AS text) AS writer, CAST(had_written AS text) AS written,
-    set_config('lock_timeout', own_timeout, true) AS restored
+    CASE WHEN own_timeout <> '' THEN set_config('lock_timeout', own_timeout, true) ELSE '' END AS restored
 FROM raised, saved

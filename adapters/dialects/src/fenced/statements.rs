@@ -6,6 +6,7 @@ use tenure_core::Token;
 
 use super::{Blocker, Call, Claim, Isolation, Server, TransactionId};
 use crate::{
+    postgres::on_primary,
     record::{Id, sqlite},
     sql::Key,
 };
@@ -23,7 +24,7 @@ const MAX_MILLIS: u64 = i32::MAX as u64;
 #[derive(Clone, Copy, Debug)]
 pub struct Statement<'a> {
     text: &'static str,
-    /// A number to append to the text, for a setting that takes no placeholder.
+    /// The number that replaces `#` in the text, for a setting that has no placeholder.
     argument: Option<u64>,
     values: [Option<Value<'a>>; MAX_VALUES],
 }
@@ -49,8 +50,10 @@ impl<'a> Statement<'a> {
 
 impl fmt::Display for Statement<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.text)?;
-        self.argument.map_or(Ok(()), |number| write!(f, "{number}"))
+        match self.argument.zip(self.text.split_once('#')) {
+            Some((number, (before, after))) => write!(f, "{before}{number}{after}"),
+            None => f.write_str(self.text),
+        }
     }
 }
 
@@ -85,9 +88,21 @@ pub(super) struct Raised {
     pub(super) is_in_savepoint: bool,
     /// Whether the transaction had changed or locked a row before this statement.
     pub(super) had_written: bool,
+    /// Whether the statement ran in another transaction than [`limit_postgres_wait`] before it.
+    pub(super) is_autocommit: bool,
 }
 
-/// Limits the wait for a row lock to one second, which is the shortest that MySQL allows.
+/// Saves the application's `lock_timeout`, and limits the transaction's waits until a fence's
+/// statement restores it. That statement cannot limit its own wait for the table, which the server
+/// locks before it runs any part of it.
+///
+/// It has no placeholder, which would cost postgres.js a round trip.
+pub(super) fn limit_postgres_wait(wait: Duration) -> Statement<'static> {
+    let text = on_primary!(include_str!("postgres_limit_wait.sql"));
+    Statement { argument: Some(millis(wait)), ..Statement::plain(text) }
+}
+
+/// Limits the waits for a row and for the table to one second, which is the shortest that MySQL allows.
 pub(super) const LIMIT_MYSQL_WAIT: Statement<'_> =
     Statement::plain(include_str!("mysql_limit_wait.sql"));
 
@@ -99,7 +114,7 @@ pub(super) const READ_SQLITE_WAIT: Statement<'_> = Statement::plain("PRAGMA busy
 pub(super) const SET_SAVEPOINT: Statement<'_> = Statement::plain("SAVEPOINT tenure_fenced");
 
 pub(super) const fn set_sqlite_wait(millis: u64) -> Statement<'static> {
-    Statement { argument: Some(millis), ..Statement::plain("PRAGMA busy_timeout = ") }
+    Statement { argument: Some(millis), ..Statement::plain("PRAGMA busy_timeout = #") }
 }
 
 pub(super) const fn set_isolation(level: Isolation) -> Statement<'static> {
@@ -168,15 +183,17 @@ pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {
             transaction: 0,
             is_in_savepoint: false,
             had_written: false,
+            is_autocommit: false,
         });
     }
 
-    let [_, transaction, row_writer, had_written, _] = row else { return None };
+    let [_, transaction, row_writer, had_written, restored] = row else { return None };
     Some(Raised {
         highest,
         transaction: transaction.parse().ok()?,
         is_in_savepoint: row_writer != transaction,
         had_written: *had_written == "true",
+        is_autocommit: restored.is_empty(),
     })
 }
 
@@ -186,6 +203,15 @@ pub(super) const fn verify(server: Server) -> Statement<'static> {
         Server::Postgres => include_str!("postgres_verify.sql"),
         Server::Mysql | Server::Sqlite => "RELEASE SAVEPOINT tenure_fenced",
     })
+}
+
+/// Returns a backend that holds or awaits a lock on the whole table. It does not wait for that lock.
+pub(super) const FIND_TABLE_BLOCKER: Statement<'_> =
+    Statement::plain(include_str!("postgres_table_blocker.sql"));
+
+pub(super) fn read_table_blocker(row: &[&str]) -> Option<Blocker> {
+    let pid = row.first()?.parse().ok()?;
+    Some(Blocker { pid, transaction: None, is_idle: false, locks_table: true })
 }
 
 /// Returns the backend that has changed a fence's row.
@@ -202,6 +228,7 @@ pub(super) fn read_blocker(row: &[&str]) -> Option<Blocker> {
         pid: pid.parse().ok()?,
         transaction: transaction.parse().ok(),
         is_idle: state.starts_with("idle"),
+        locks_table: false,
     })
 }
 

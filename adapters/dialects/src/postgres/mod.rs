@@ -93,6 +93,7 @@ pub mod ticket;
 pub use layout::{CHANNEL, SCHEMA, STALE};
 #[doc(hidden)]
 pub use routing::ON_PRIMARY;
+pub(crate) use routing::on_primary;
 
 use crate::sql::{ErrorCode, ErrorReply};
 

@@ -9,7 +9,7 @@ macro_rules! on_primary {
         concat!("WITH on_primary AS (SELECT FOR SHARE)\n", $($part),*)
     };
 }
-pub(super) use on_primary;
+pub(crate) use on_primary;
 
 /// The same prefix, for the statements of Tenure's own drivers. Not a stable API.
 #[doc(hidden)]

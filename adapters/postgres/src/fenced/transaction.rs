@@ -62,6 +62,7 @@ pub(super) async fn exchange<'a>(
     mut step: Step<'a>,
 ) -> Result<Next, FencedError> {
     let mut client_error = None;
+    let mut pipelined_response = None;
     loop {
         let statement = match step {
             Step::Send(statement) => statement,
@@ -72,7 +73,18 @@ pub(super) async fn exchange<'a>(
             Step::Fail(error) => return Err(FencedError::new(error, call.claims, client_error)),
         };
 
-        step = match first_row(transaction, &statement).await {
+        let response = if let Some(response) = pipelined_response.take() {
+            response
+        } else if let Some(following) = attempt.pipelined(call) {
+            let both = join(first_row(transaction, &statement), first_row(transaction, &following));
+            let (first, second) = both.await;
+            pipelined_response = Some(second);
+            first
+        } else {
+            first_row(transaction, &statement).await
+        };
+
+        step = match response {
             Ok(cells) => {
                 let row: Vec<&str> = cells.iter().map(String::as_str).collect();
                 attempt.next(call, Answer::Done { row: &row, is_autocommit: false })

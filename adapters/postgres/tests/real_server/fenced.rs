@@ -192,6 +192,16 @@ async fn a_wait_ends_after_two_ttls_and_names_the_backend() {
 }
 
 #[tokio::test]
+async fn a_wait_for_the_second_fence_ends_too() {
+    let (database, mut client) = orders().await;
+    let _old = paused_holder(&database, "stock").await;
+
+    let lease = Lease::of(&["orders", "stock"], 34);
+    let error = in_time(lease.fenced().timeout(SHORT).run(&mut client, never)).await.unwrap_err();
+    assert!(matches!(&error, FencedError::Timeout(text) if text.contains("stock")), "{error}");
+}
+
+#[tokio::test]
 async fn a_blocker_whose_row_is_not_committed_is_a_guess() {
     let (database, mut client) = orders().await;
     let bystander = database.client().await;
@@ -210,12 +220,54 @@ async fn a_blocker_whose_row_is_not_committed_is_a_guess() {
 }
 
 #[tokio::test]
+async fn a_wait_for_the_table_ends_and_names_its_lock() {
+    let (database, mut client) = orders().await;
+    let (new, installed) = (Lease::new(35), Lease::new(34));
+    installed.fenced().run(&mut client, increment).await.unwrap();
+    let elsewhere = Database::new().await.client().await;
+    elsewhere.batch_execute("BEGIN; LOCK tenure_v1_fence").await.unwrap();
+    let administrator = database.client().await;
+    let pid: i32 = administrator.query_one("SELECT pg_backend_pid()", &[]).await.unwrap().get(0);
+
+    for mode in ["ACCESS EXCLUSIVE", "EXCLUSIVE", "SHARE ROW EXCLUSIVE", "SHARE"] {
+        let lock = format!("BEGIN; LOCK tenure_v1_fence IN {mode} MODE");
+        administrator.batch_execute(&lock).await.unwrap();
+        for lease in [&new, &installed] {
+            let call = lease.fenced().timeout(SHORT).run(&mut client, never);
+            let FencedError::Timeout(text) = in_time(call).await.unwrap_err() else { panic!() };
+            assert!(text.contains("a lock on the table tenure_v1_fence"), "{mode}: {text}");
+            assert!(text.contains(&format!("backend {pid} ")), "{mode}: {text}");
+        }
+        administrator.batch_execute("ROLLBACK").await.unwrap();
+    }
+    new.fenced().run(&mut client, increment).await.unwrap();
+}
+
+/// `VACUUM FULL` waits for the outer block, and the inner call's search for that block waits behind it.
+#[tokio::test]
+async fn a_nested_call_behind_a_waiting_table_lock_times_out() {
+    let (database, mut client) = orders().await;
+    let mut second = database.client().await;
+    let administrator = database.client().await;
+    let lease = Lease::new(34);
+
+    let outer = lease.fenced().run(&mut client, async |_| {
+        let _sent = administrator.simple_query_raw("VACUUM FULL tenure_v1_fence").await?;
+        database.waits_for("relation").await;
+        in_time(lease.fenced().timeout(SHORT).run(&mut second, never)).await
+    });
+    let error = outer.await.unwrap_err();
+    assert!(error.to_string().contains("a lock on the table tenure_v1_fence"), "{error}");
+}
+
+#[tokio::test]
 async fn the_block_keeps_the_timeouts_of_its_session() {
     let (_database, mut client) = orders().await;
     let own = "SET lock_timeout = '7s'; SET idle_in_transaction_session_timeout = '9min'";
     client.batch_execute(own).await.unwrap();
 
-    let lease = Lease::new(34);
+    // The second fence's statement must not take the first one's timeout for the session's.
+    let lease = Lease::of(&["orders", "stock"], 34);
     let read = async |tx: &mut Transaction<'_>| {
         let idle = setting(tx, "idle_in_transaction_session_timeout").await?;
         Ok::<_, FencedError>([setting(tx, "lock_timeout").await?, idle])
@@ -271,7 +323,7 @@ async fn an_open_transaction_is_refused_and_kept() {
 
 /// JavaScript relies on this for a client that does not tell whether it is in a transaction.
 #[tokio::test]
-async fn the_check_notices_a_savepoint_and_an_earlier_write() {
+async fn the_check_notices_a_savepoint_an_earlier_write_and_no_transaction() {
     let (_database, client) = orders().await;
     let call = Call {
         dialect: Server::Postgres.dialect(),
@@ -282,18 +334,22 @@ async fn the_check_notices_a_savepoint_and_an_earlier_write() {
         is_in_test_transaction: false,
     };
 
-    for opening in ["BEGIN; SAVEPOINT own", "BEGIN; UPDATE orders SET total = 5"] {
+    for (opening, expected) in [
+        ("BEGIN; SAVEPOINT own", Error::AlreadyOpen),
+        ("BEGIN; UPDATE orders SET total = 5", Error::AlreadyOpen),
+        ("", Error::NoTransaction),
+    ] {
         client.batch_execute(opening).await.unwrap();
-        let (mut attempt, step) = Attempt::start(&call, Stage::Work.into(), SHORT);
-        let Step::Send(check) = step else { panic!("{step:?}") };
+        let (mut attempt, mut step) = Attempt::start(&call, Stage::Work.into(), SHORT);
+        while let Step::Send(statement) = step {
+            let values: Vec<_> = statement.values().map(|value| value.to_string()).collect();
+            let values: Vec<_> = values.iter().map(|value| value as _).collect();
+            let row = client.query_one(&statement.to_string(), &values).await.unwrap();
+            let row: Vec<&str> = (0..row.len()).map(|column| row.get(column)).collect();
+            step = attempt.next(&call, Answer::Done { row: &row, is_autocommit: false });
+        }
 
-        let values: Vec<_> = check.values().map(|value| value.to_string()).collect();
-        let values: Vec<_> = values.iter().map(|value| value as _).collect();
-        let row = client.query_one(&check.to_string(), &values).await.unwrap();
-        let row: Vec<&str> = (0..row.len()).map(|column| row.get(column)).collect();
-
-        let step = attempt.next(&call, Answer::Done { row: &row, is_autocommit: false });
-        assert!(matches!(step, Step::Fail(Error::AlreadyOpen)), "{opening}: {step:?}");
+        assert!(matches!(step, Step::Fail(error) if error == expected), "{opening}: {step:?}");
         client.batch_execute("ROLLBACK").await.unwrap();
     }
 }

@@ -9,6 +9,9 @@ from typing import NamedTuple
 
 
 class Purpose(Enum):
+    # It limits PostgreSQL's wait for the next statement. A test's own hooks get no point at it,
+    # because replays that 0.1.4 printed count their points without it.
+    LIMIT_WAIT = auto()
     # It locks a fence's row, to install or check a token, and so it may wait for the other side.
     LOCK_FENCE = auto()
     # It follows the block, and only the commit follows it.

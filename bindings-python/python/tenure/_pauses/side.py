@@ -18,7 +18,7 @@ from .._fenced.database import complete
 from .._process import request
 from .._store import Store
 from .outcome import Outcome, describe_error, describe_value, encodable, kind_of
-from .own_statement import being_sent
+from .own_statement import Purpose, being_sent
 
 # It is no address of a memory store, in which `lose` would look for the lock in vain.
 _ADDRESS = "exploration://"
@@ -151,16 +151,24 @@ def checkpoint(label: Optional[str] = None) -> None:
     Outside of an exploration this does nothing, and so it does in a thread that the function has
     started without its context.
     """
-    if (side := current_side.get()) is not None:
+    if (side := _side_to_pause()) is not None:
         text, is_own = _to_point(label)
         complete(side.pass_point(text, is_own=is_own, is_async=False))
 
 
 async def checkpoint_async(label: Optional[str] = None) -> None:
     """Like `checkpoint`, for asyncio."""
-    if (side := current_side.get()) is not None:
+    if (side := _side_to_pause()) is not None:
         text, is_own = _to_point(label)
         await side.pass_point(text, is_own=is_own, is_async=True)
+
+
+def _side_to_pause() -> Side | None:
+    """Return the caller's side, unless a checkpoint is no point here."""
+    statement = being_sent.get()
+    if statement is not None and statement.purpose is Purpose.LIMIT_WAIT:
+        return None
+    return current_side.get()
 
 
 def _to_point(label: str | None) -> tuple[str, bool]:

@@ -121,4 +121,6 @@ class ObservedCall(Observer):
             return OwnStatement(text, Purpose.END_BLOCK, "the statement that ends the block")
         if "INSERT INTO tenure_" in text:
             return OwnStatement(text, Purpose.LOCK_FENCE, f"the statement that {self.task}")
-        return OwnStatement(text, Purpose.OTHER, f"a statement of the transaction that {self.task}")
+
+        purpose = Purpose.LIMIT_WAIT if "tenure.own_lock_timeout" in text else Purpose.OTHER
+        return OwnStatement(text, purpose, f"a statement of the transaction that {self.task}")

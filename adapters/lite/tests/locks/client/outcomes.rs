@@ -116,7 +116,6 @@ async fn a_busy_lock_is_an_error(bank: &Bank, caller: Caller) {
     assert_outcome(bank, caller, told, Told::Busy, 0).await;
 }
 
-/// The statement that checks the token has no timeout while its table is locked.
 async fn a_loss_before_the_block_writes_nothing(bank: &Bank, caller: Caller) {
     let administrator = bank.administrator().await;
     administrator.batch_execute("BEGIN; LOCK tenure_v1_fence").await.unwrap();

@@ -63,6 +63,19 @@ async fn a_wait_is_short_and_leaves_the_timeout_of_the_session() {
     assert_eq!(own, Some(777));
 }
 
+#[tokio::test]
+async fn a_wait_for_the_table_is_short_too() {
+    let database = Database::new().await;
+    let mut administrator = database.client().await;
+    let mut client = database.client().await;
+    administrator.query_drop("LOCK TABLES tenure_v1_fence WRITE").await.unwrap();
+    client.query_drop("SET lock_wait_timeout = 777").await.unwrap();
+
+    assert_eq!(in_time(attempt(&mut client, Stage::Install, 34)).await, Ok("blocked"));
+    let own = client.query_first("SELECT @@lock_wait_timeout").await.unwrap();
+    assert_eq!(own, Some(777));
+}
+
 /// Galera certifies only the rows that a transaction has changed.
 #[tokio::test]
 async fn a_check_changes_the_row_but_keeps_its_name_and_token() {
