@@ -4,7 +4,10 @@ use std::{error::Error as _, fmt::Display, io};
 
 use tenure_core::Failure;
 use tenure_dialects::{
-    postgres,
+    postgres::{
+        self,
+        table_lock::{LOCKED, Table},
+    },
     sql::{ErrorCode, ErrorReply},
 };
 use tenure_store::{ErrorKind, StoreError};
@@ -169,6 +172,13 @@ pub(crate) fn not_initialised(address: &Address) -> StoreError {
     StoreError::refused(format!("{address}: {remedy}"))
         .with_kind(ErrorKind::NotInitialised)
         .with_code(state.code())
+}
+
+/// Returns the error for a request that was not sent, because `table` is locked.
+pub(crate) fn table_locked(address: &Address, table: Table) -> StoreError {
+    StoreError::refused_for_now(format!("{address}: {}", table.locked()))
+        .with_kind(kind_of(LOCKED))
+        .with_code(LOCKED)
 }
 
 /// Returns the error for a request that has waited too long in the queue.

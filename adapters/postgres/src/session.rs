@@ -178,6 +178,15 @@ impl Session {
         Ok(rows.iter().map(|row| cells(row).into_iter().map(owned).collect()).collect())
     }
 
+    /// Sends a simple query that returns no rows.
+    pub(crate) async fn run_simple(&self, query: &str) -> Result<(), Error> {
+        let request = self.client.batch_execute(query);
+        match &self.in_flight {
+            Some(in_flight) => self.alone(in_flight, request).await,
+            None => request.await,
+        }
+    }
+
     /// Fails if any commit of this session was not confirmed by the synchronous standby.
     pub(crate) fn check_replicated(&self) -> Result<(), StoreError> {
         self.check_replicated_since(Received::default())
@@ -257,7 +266,7 @@ impl Session {
     /// Reads the whole reply, because the commit may still fail after a row has arrived.
     async fn rows(&self, statement: &Statement<'_>) -> Result<Vec<Row>, Error> {
         if let Some(in_flight) = &self.in_flight {
-            return Box::pin(self.rows_alone(in_flight, statement)).await;
+            return Box::pin(self.alone(in_flight, self.client.ask(statement))).await;
         }
         let known = self.prepared.iter().find(|(text, _)| *text == statement.text());
         let Some((_, prepared)) = known else {
@@ -268,20 +277,21 @@ impl Session {
         self.client.query_raw(prepared, values).await?.try_collect().await
     }
 
-    async fn rows_alone(
+    /// Runs `request` once no other reply is outstanding.
+    async fn alone<T>(
         &self,
         in_flight: &Mutex<bool>,
-        statement: &Statement<'_>,
-    ) -> Result<Vec<Row>, Error> {
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
         let mut in_flight = in_flight.lock().await;
         if *in_flight {
             // Waits for the reply to a cancelled request, with a message that cannot be split.
             self.client.batch_execute("").await?;
         }
         *in_flight = true;
-        let rows = self.client.ask(statement).await;
-        *in_flight = rows.is_err();
-        rows
+        let reply = request.await;
+        *in_flight = reply.is_err();
+        reply
     }
 }
 

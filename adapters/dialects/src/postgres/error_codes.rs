@@ -18,7 +18,7 @@ pub(super) const UNREPLICATED: Rule =
 /// may have committed first. See <https://www.postgresql.org/docs/current/errcodes-appendix.html>.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
-    rule("55P03", Meaning::Later, "another session is blocking the request: find it in pg_stat_activity, and check whether it waits for a synchronous standby"),
+    rule("55P03", Meaning::Later, "another session is blocking the request with a lock on a row or on a whole table, such as tenure_v1_lease: find it in pg_stat_activity, and check whether it runs VACUUM FULL or a migration, or waits for a synchronous standby"),
     rule("57014", Meaning::Later, "the server cancelled the statement: check statement_timeout"),
     rule("25006", Meaning::Later, "the server is a standby or read-only: connect to the primary, or wait for the failover to end"),
     rule("40001", Meaning::Later, "the transaction conflicted with another: try again"),

@@ -88,6 +88,8 @@ pub mod reservation;
 mod routing;
 pub mod settings;
 pub mod shared;
+#[doc(hidden)]
+pub mod table_lock;
 pub mod ticket;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};

@@ -21,7 +21,7 @@ use tenure_store::{
 };
 use tenure_support::{
     WaiterGuard,
-    admission::{ROW_TIMEOUT, Scheduler},
+    admission::{LeaseConnection as _, ROW_TIMEOUT, Scheduler},
     reservations::{self, Reservable},
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
@@ -56,8 +56,8 @@ impl Backend {
         let connection = self.scheduler.connection().get(None).await?;
 
         // The session is discarded if no reply comes in time. `over` records that one has come.
-        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.session.discard());
-        let reply = connection.session.converse(operation).await;
+        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.discard());
+        let reply = connection.converse(operation).await;
         unanswered.over();
         reply
     }
@@ -94,11 +94,11 @@ impl Backend {
                 None
             };
         let connection = self.scheduler.connection().get(call.time_left).await?;
-        let unanswered = Unanswered::new(time_left, || connection.session.discard());
+        let unanswered = Unanswered::new(time_left, || connection.discard());
 
         // The server gives up on a locked row early enough for its error to arrive in time.
         let row_timeout = time_left.mul_f32(0.8).min(ROW_TIMEOUT);
-        let reply = connection.session.converse(start(row_timeout)).await;
+        let reply = connection.converse(start(row_timeout)).await;
         unanswered.over();
         reply
     }
@@ -123,7 +123,7 @@ impl Backend {
         let added: Vec<_> = keys.iter().map(|key| waiters.add(key, nonce, call.notices)).collect();
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
-        let unanswered = Unanswered::new(time_left, || connection.session.discard());
+        let unanswered = Unanswered::new(time_left, || connection.discard());
         connection.listen().await?;
         unanswered.over();
         added.into_iter().for_each(WaiterGuard::keep);
@@ -246,8 +246,8 @@ impl Tables for Backend {
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
         let connection = self.scheduler.connection().get(None).await?;
-        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.session.discard());
-        let rows = connection.session.all_rows(statement).await;
+        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.discard());
+        let rows = connection.all_rows(statement).await;
         unanswered.over();
         rows
     }
@@ -267,7 +267,7 @@ impl Tables for Backend {
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
         // Pruning waits for other sessions, and renewals must not wait with it.
-        let page = self.connector().open().await?.session.converse(prune::leases(after)).await?;
+        let page = self.connector().open().await?.converse(prune::leases(after)).await?;
         Ok(PrunedBatch { removed: page.removed, next: page.next })
     }
 }

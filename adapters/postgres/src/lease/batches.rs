@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use tenure_core::{Reply, RequestKind};
-use tenure_dialects::postgres::{batches, renewals};
+use tenure_dialects::postgres::{batches, renewals, table_lock::Table};
 use tenure_store::StoreError;
 use tenure_support::admission::{Operation, Request};
 
+use super::table_gate::TableGate;
 use crate::session::Session;
 
 /// The errors that one row can cause, and that roll the whole statement back: a lock timeout, a
@@ -16,10 +17,13 @@ const ROW_ERRORS: [&str; 5] = ["55P03", "40001", "40P01", "22003", "23514"];
 /// Returns each request's reply, or `None` if it must be sent alone.
 pub(super) async fn execute_batch(
     session: &Session,
+    tables: &TableGate,
     operation: Operation,
     requests: &[Request<'_>],
     row_timeout: Duration,
 ) -> Result<Vec<Option<Reply>>, StoreError> {
+    tables.pass(session, |table| table == Table::LEASE).await?;
+
     // Send the valid requests. `encoded` has one flag for each request: whether it was included.
     let mut replies = Vec::with_capacity(requests.len());
     let (encoded, sent) = match operation {
@@ -55,6 +59,10 @@ pub(super) async fn execute_batch(
             (encoded, session.converse(batches::release_many(&rows, keep)).await)
         }
     };
+
+    if let Err(error) = &sent {
+        tables.failed(error, |table| table == Table::LEASE);
+    }
 
     // After an error that one row may have caused, the requests are sent alone. Any other error
     // fails the whole batch.

@@ -5,20 +5,22 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use tenure_core::Reply;
 use tenure_dialects::{
-    postgres::{CHANNEL, batches, lease, permit, reservation},
-    sql::Key,
+    postgres::{CHANNEL, batches, lease, permit, reservation, table_lock::Table},
+    sql::{Conversation, Key, Statement, Step},
 };
 use tenure_store::{ConnectError, StoreError, Tenancy};
 use tenure_support::{
     Connector, Waiters,
-    admission::{LeaseConnection, Operation, Request},
+    admission::{LeaseConnection, Operation, ROW_TIMEOUT, Request},
+    sql::Rows,
 };
 use tokio::{runtime::Handle, sync::OnceCell};
+use tokio_postgres::error::SqlState;
 
-use super::batches::execute_batch;
+use super::{batches::execute_batch, table_gate::TableGate};
 use crate::{
     address::Address,
     backend_info::BackendInfo,
@@ -35,10 +37,12 @@ use crate::{
 /// - Every statement looks rows up by key. So one generic plan is enough, compiling does not pay,
 ///   and a plan that was made for a small table must not scan it once it has grown.
 /// - `synchronous_commit` puts a grant on disk before it is reported.
+/// - `lock_timeout` is short while the statements are prepared, because each would wait for a locked
+///   table in turn. It is [`ROW_TIMEOUT`] afterwards.
 const SETTINGS: &str = "\
 SELECT set_config('default_transaction_isolation', 'read committed', false),
     set_config('enable_seqscan', 'off', false), set_config('jit', 'off', false),
-    set_config('plan_cache_mode', 'force_generic_plan', false);
+    set_config('plan_cache_mode', 'force_generic_plan', false), set_config('lock_timeout', '1', false);
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
 /// Opens connections to the lease table.
@@ -58,7 +62,8 @@ pub(super) enum Waiter {
 
 /// A session that many requests share, and that may listen for releases.
 pub(super) struct Connection {
-    pub(super) session: Session,
+    session: Session,
+    tables: TableGate,
     runtime: Handle,
     /// The session's backend, or `None` unless the session is pinned.
     backend: Option<BackendInfo>,
@@ -128,19 +133,35 @@ impl Connection {
         mut session: Session,
         backend: Option<BackendInfo>,
     ) -> Result<Self, StoreError> {
-        if backend.is_some() {
-            session.prepare_on_first_use(
-                &[&lease::STATEMENTS, batches::STATEMENTS, reservation::STATEMENTS].concat(),
-            );
-            let (prepared, set) =
-                join(session.prepare_now(), session.client().batch_execute(SETTINGS)).await;
-            prepared.and(set).map_err(|error| not_connected(session.address(), &error))?;
-            // These are prepared only when they are used, because they fail on an older schema.
-            session.prepare_on_first_use(&permit::STATEMENTS);
+        let tables = if backend.is_some() {
+            let is_locked = set_up_pinned(&mut session).await?;
+            TableGate::new(|table| is_locked && table == Table::LEASE)
         } else {
             session.stop_pipelining();
-        }
-        Ok(Self { session, runtime: Handle::current(), backend, listening: OnceCell::new() })
+            // This session cannot limit its waits, and may replace one that is still waiting.
+            TableGate::new(|_| true)
+        };
+        let runtime = Handle::current();
+        Ok(Self { session, tables, runtime, backend, listening: OnceCell::new() })
+    }
+
+    /// Runs one of the dialect's operations, unless a table of its first statement is locked.
+    pub(super) async fn converse<'a, C: Conversation<'a>>(
+        &self,
+        operation: (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
+        let text = if let Step::Send(statement) = &operation.1 { statement.text() } else { "" };
+        let uses = |table: Table| table.is_used_by(text);
+        self.tables.pass(&self.session, uses).await?;
+        self.session.converse(operation).await.inspect_err(|error| self.tables.failed(error, uses))
+    }
+
+    /// Sends one statement unless one of its tables is locked, and returns all its rows.
+    pub(super) async fn all_rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let text = statement.text();
+        let uses = |table: Table| table.is_used_by(text);
+        self.tables.pass(&self.session, uses).await?;
+        self.session.all_rows(statement).await.inspect_err(|error| self.tables.failed(error, uses))
     }
 
     pub(super) fn is_listening(&self) -> bool {
@@ -172,6 +193,29 @@ impl Connection {
     }
 }
 
+/// Changes a pinned session's settings and prepares its statements, in one round trip. Returns whether
+/// the lease table was locked. The statements are then prepared when they are first used.
+async fn set_up_pinned(session: &mut Session) -> Result<bool, StoreError> {
+    session.prepare_on_first_use(
+        &[&lease::STATEMENTS, batches::STATEMENTS, reservation::STATEMENTS].concat(),
+    );
+    let limit = format!("SET lock_timeout = {}", ROW_TIMEOUT.as_millis());
+    let client = session.client();
+
+    // They are sent in this order.
+    let (set, prepared, limited) =
+        join3(client.batch_execute(SETTINGS), session.prepare_now(), client.batch_execute(&limit))
+            .await;
+    let is_locked =
+        prepared.as_ref().is_err_and(|error| error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE));
+    let prepared = if is_locked { Ok(()) } else { prepared };
+    prepared.and(set).and(limited).map_err(|error| not_connected(session.address(), &error))?;
+
+    // These are prepared only when they are used, because they fail on an older schema.
+    session.prepare_on_first_use(&permit::STATEMENTS);
+    Ok(is_locked)
+}
+
 impl LeaseConnection for Connection {
     async fn execute(
         &self,
@@ -181,7 +225,7 @@ impl LeaseConnection for Connection {
         let Request { lock, kind, seniority, .. } = request;
         let buffer = &mut reservation::Buffer::default();
         let operation = reservation::start(lock.as_bytes(), kind, seniority, row_timeout, buffer);
-        self.session.converse(operation).await
+        self.converse(operation).await
     }
 
     async fn execute_batch(
@@ -190,7 +234,7 @@ impl LeaseConnection for Connection {
         requests: &[Request<'_>],
         row_timeout: Duration,
     ) -> Result<Vec<Option<Reply>>, StoreError> {
-        execute_batch(&self.session, operation, requests, row_timeout).await
+        execute_batch(&self.session, &self.tables, operation, requests, row_timeout).await
     }
 
     fn discard(&self) {

@@ -4,5 +4,6 @@ mod backend;
 mod batches;
 mod connection;
 mod store;
+mod table_gate;
 
 pub use store::PostgresStore;

@@ -14,6 +14,7 @@ mod fence;
 mod fenced;
 mod leaders;
 mod lease;
+mod locked_tables;
 mod migrations;
 mod permits;
 mod pgpool;
