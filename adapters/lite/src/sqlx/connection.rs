@@ -1,19 +1,24 @@
 //! Runs the dialect's statements on one of the pool's connections.
 
 use alloc::{
+    format,
     string::{String, ToString as _},
     vec::Vec,
 };
 
 use sqlx::{
-    Column as _, Executor as _, PgConnection, PgPool, Postgres, Row as _, TypeInfo as _,
+    AssertSqlSafe, Column as _, Executor as _, PgConnection, PgPool, Postgres, Row as _,
+    TypeInfo as _,
     pool::PoolConnection,
     postgres::{PgArguments, PgRow},
     query::Query,
 };
 use tenure_core::Failure;
 use tenure_dialects::{
-    postgres,
+    postgres::{
+        self,
+        table_lock::{LOCKED, Probe},
+    },
     sql::{Cell, ErrorCode, Statement, Value},
 };
 use tenure_support::server_text;
@@ -52,13 +57,24 @@ impl Connection {
         Ok(Self { inner: Some(inner), is_reusable: true })
     }
 
-    /// Fails if the connection is in a transaction. It is then closed when it is dropped.
-    pub(super) async fn ensure_no_transaction(&mut self) -> Result<(), BackendError> {
-        if is_in_transaction(self.start_request()).await.map_err(convert)? {
+    /// Returns whether `probe` finds its table locked. Fails if the connection is in a transaction,
+    /// and it is then closed when it is dropped.
+    pub(super) async fn check_and_probe(&mut self, probe: Probe) -> Result<bool, BackendError> {
+        let connection = self.start_request();
+        let both = format!("{IS_OUTSIDE_TRANSACTION}; {probe}");
+        let mut checked = is_in_transaction(connection, both).await;
+
+        // The probe's error hides the check's row.
+        let state = checked.as_ref().err().map(state_of).unwrap_or_default();
+        if !state.is_empty() {
+            checked = is_in_transaction(connection, IS_OUTSIDE_TRANSACTION.into()).await;
+        }
+
+        if checked.map_err(convert)? {
             return Err(BackendError::new(Failure::NotSent, OPEN_TRANSACTION));
         }
         self.is_reusable = true;
-        Ok(())
+        Ok(state == LOCKED)
     }
 
     /// Returns the first row. It reads the whole response, because the commit can fail after the
@@ -93,9 +109,11 @@ fn spoils_the_session(error: &sqlx::Error) -> bool {
     state == IN_FAILED_TRANSACTION || WRONG_SESSION.contains(&&*state)
 }
 
-async fn is_in_transaction(connection: &mut PgConnection) -> sqlx::Result<bool> {
-    match connection.fetch_one(sqlx::raw_sql(IS_OUTSIDE_TRANSACTION)).await {
-        Ok(row) => Ok(!row.try_get::<bool, _>(0)?),
+/// Runs `query`, which begins with [`IS_OUTSIDE_TRANSACTION`] and returns no other row.
+async fn is_in_transaction(connection: &mut PgConnection, query: String) -> sqlx::Result<bool> {
+    // The text is this crate's and the dialect's own.
+    match connection.fetch_all(sqlx::raw_sql(AssertSqlSafe(query))).await {
+        Ok(rows) => Ok(!rows.first().ok_or(sqlx::Error::RowNotFound)?.try_get::<bool, _>(0)?),
         Err(error) if state_of(&error) == IN_FAILED_TRANSACTION => Ok(true),
         Err(error) => Err(error),
     }

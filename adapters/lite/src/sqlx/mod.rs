@@ -4,9 +4,10 @@ mod connection;
 mod fenced;
 mod fenced_error;
 mod fenced_lock;
+mod table_gate;
 
 use alloc::{boxed::Box, string::String, sync::Arc};
-use core::{fmt, pin::Pin};
+use core::{fmt, pin::Pin, time::Duration};
 
 use sqlx::PgPool;
 use tenure_core::Reply;
@@ -18,7 +19,10 @@ use tenure_dialects::{
     sql::{Answer, Conversation as _, DialectError, NAME_MAX, Step},
 };
 
-use self::connection::{Connection, cells};
+use self::{
+    connection::{Connection, cells},
+    table_gate::TableGate,
+};
 pub use self::{fenced::fenced, fenced_error::FencedError};
 use crate::{
     backend::{Backend, BackendError, Request},
@@ -39,7 +43,8 @@ pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
     if pool.is_closed() {
         return Err(Error::invalid("the pool is closed"));
     }
-    Ok(Client::new(Tokio, Sqlx { pool, checked: Arc::new(SelfCheck::new()) }, Tokio::spawn))
+    let backend = Sqlx { pool, checked: Arc::new(SelfCheck::new()), table: Arc::default() };
+    Ok(Client::new(Tokio, backend, Tokio::spawn))
 }
 
 /// The backend of [`sqlx()`].
@@ -47,6 +52,7 @@ pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
 pub struct Sqlx {
     pool: PgPool,
     checked: Arc<SelfCheck<()>>,
+    table: Arc<TableGate>,
 }
 
 impl Backend for Sqlx {
@@ -66,7 +72,7 @@ impl Backend for Sqlx {
 impl Sqlx {
     async fn run(self, request: Request) -> Result<Reply, BackendError> {
         let Request { name, kind, timeout, seniority, .. } = request;
-        let mut connection = preflight::borrow(timeout, self.checked_connection()).await?;
+        let mut connection = preflight::borrow(timeout, self.checked_connection(timeout)).await?;
 
         let mut buffer = reservation::Buffer::default();
         let (mut conversation, mut step) =
@@ -85,10 +91,11 @@ impl Sqlx {
         }
     }
 
-    async fn checked_connection(&self) -> Result<Connection, BackendError> {
+    async fn checked_connection(&self, timeout: Duration) -> Result<Connection, BackendError> {
+        let wait = self.table.take_turn(timeout)?;
         let mut connection = Connection::acquire(&self.pool).await?;
         self.checked.get_or_run(self_check(&mut connection)).await?;
-        connection.ensure_no_transaction().await?;
+        self.table.pass(&mut connection, wait).await?;
         Ok(connection)
     }
 }

@@ -1,6 +1,7 @@
 //! The feature `sqlx` on real servers.
 
-use sqlx::{PgPool, postgres::PgPoolOptions};
+use futures_util::future::join_all;
+use sqlx::{AssertSqlSafe, PgPool, postgres::PgPoolOptions};
 use tenure_lite::{Client, Error, Sqlx, Tokio};
 use tenure_servers::{
     Server,
@@ -141,6 +142,38 @@ async fn a_request_that_times_out_gives_up_its_place_in_the_pool() {
 
     // The pool's only connection hung, so this works only if it has been replaced.
     assert_eq!(client(&pool).try_with("job", async |_| ()).await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_locked_table_is_named_and_keeps_no_backend() {
+    let server = start().await;
+    let administrator = pool(&server, 1);
+    let pool = pool(&server, 3);
+    let locks = client(&pool);
+    let hasty = locks.clone().configure(|lease| lease.attempt_timeout(ms(300))).unwrap();
+    assert_eq!(locks.try_with("job", async |_| ()).await, Ok(()));
+
+    for mode in ["ACCESS EXCLUSIVE", "SHARE"] {
+        let mut transaction = administrator.begin().await.unwrap();
+        let lock = format!("LOCK tenure_v1_lease IN {mode} MODE");
+        sqlx::raw_sql(AssertSqlSafe(lock)).execute(&mut *transaction).await.unwrap();
+
+        for _ in 0..3 {
+            let tries = ["a", "b", "c", "d"].map(|name| hasty.try_with(name, async |_| ()));
+            assert!(join_all(tries).await.iter().all(Result::is_err));
+        }
+        let error = locks.try_with("job", async |_| ()).await.unwrap_err();
+        assert!(error.to_string().contains("the table tenure_v1_lease is locked"), "{error}");
+        let blocked = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
+        eventually(|| psql(&server, &[blocked]).unwrap().trim() == "0").await;
+
+        transaction.rollback().await.unwrap();
+        assert_eq!(timeout(LIMIT, locks.with("job", async |_| ())).await.unwrap(), Ok(()));
+    }
+
+    // The probe's timeout has ended with its query.
+    let own: String = sqlx::query_scalar("SHOW lock_timeout").fetch_one(&pool).await.unwrap();
+    assert_eq!(own, "0");
 }
 
 #[tokio::test]

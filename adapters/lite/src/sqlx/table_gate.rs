@@ -1,0 +1,68 @@
+//! Holds back requests while the lease table is locked. The dialect's
+//! [`table_lock`](tenure_dialects::postgres::table_lock) says why.
+//!
+//! sqlx cannot cancel a statement, so every request probes the table first. That costs no round trip,
+//! because the probe goes with the check for an open transaction.
+
+use core::time::Duration;
+use std::sync::Mutex;
+
+use tenure_core::Failure;
+use tenure_dialects::postgres::table_lock::{PROBE_TIMEOUT, Table};
+use tenure_support::locked;
+use tokio::time::Instant;
+
+use super::connection::Connection;
+use crate::backend::BackendError;
+
+/// How long a probe waits for a table that was free the last time, so that a short lock fails no try.
+const FIRST_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// What a client knows about a lock on the lease table.
+#[derive(Default)]
+pub(super) struct TableGate {
+    /// When the next probe may start. It is `None` unless the last one has failed.
+    next_probe: Mutex<Option<Instant>>,
+}
+
+impl TableGate {
+    /// Returns how long the probe of a request with `timeout` may wait.
+    ///
+    /// Fails if the table is locked and another request is probing it, so that probes do not take up
+    /// the pool. That request may no longer be polled, so its turn ends after a probe's time.
+    pub(super) fn take_turn(&self, timeout: Duration) -> Result<Duration, BackendError> {
+        let longest = timeout / 2;
+        let mut next_probe = locked(&self.next_probe);
+        let Some(due) = &mut *next_probe else { return Ok(FIRST_PROBE_TIMEOUT.min(longest)) };
+
+        let now = Instant::now();
+        if now < *due {
+            return Err(table_locked());
+        }
+        let wait = PROBE_TIMEOUT.min(longest);
+        *due = now + wait;
+        Ok(wait)
+    }
+
+    /// Fails if `connection` is in a transaction, or the table stays locked for `wait`.
+    pub(super) async fn pass(
+        &self,
+        connection: &mut Connection,
+        wait: Duration,
+    ) -> Result<(), BackendError> {
+        let is_locked = connection.check_and_probe(Table::LEASE.probe(wait)).await?;
+
+        let mut next_probe = locked(&self.next_probe);
+        if is_locked {
+            next_probe.get_or_insert_with(Instant::now);
+            return Err(table_locked());
+        }
+        *next_probe = None;
+        Ok(())
+    }
+}
+
+fn table_locked() -> BackendError {
+    let failure = Failure::Refused { permanent: false, retry_after: None };
+    BackendError::new(failure, format_args!("PostgreSQL: {}", Table::LEASE.locked()))
+}
