@@ -10,6 +10,8 @@ use core::time::Duration;
 use tenure_core::{
     Leader as Leading, PermitReply, ReadToken, Reply, RequestKind as Request, Seniority, Token,
 };
+#[cfg(feature = "postgres")]
+use tenure_dialects::postgres::table_lock::{PROBE_TIMEOUT, Table};
 use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
@@ -56,6 +58,12 @@ js_struct! {
     struct SqlResponse: FromJs {
         row: Option<Vec<Option<Bytes>>>, error: Option<String>, notices: Vec<Bytes>
     }
+}
+
+#[cfg(feature = "postgres")]
+js_struct! {
+    /// The query that shows whether `table` is locked, and the `message` if it is.
+    struct TableProbe: ToJs { table: String, text: String, message: String }
 }
 
 js_struct! {
@@ -231,6 +239,19 @@ fn text(issue: SettingsIssue) -> &'static str {
 #[wasm_bindgen]
 pub fn postgres_channel() -> JsValue {
     CHANNEL.to_js()
+}
+
+/// Returns the tables that `statement` locks, with a probe for each.
+#[cfg(feature = "postgres")]
+#[wasm_bindgen]
+pub fn postgres_probes(statement: &str) -> JsValue {
+    let tables = Table::ALL.into_iter().filter(|table| table.is_used_by(statement));
+    let probes = tables.map(|table| TableProbe {
+        table: table.name().into(),
+        text: table.probe(PROBE_TIMEOUT).to_string(),
+        message: table.locked().to_string(),
+    });
+    probes.collect::<Vec<_>>().to_js()
 }
 
 /// Returns the payload with which a release of `lock` is announced.

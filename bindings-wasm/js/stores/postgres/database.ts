@@ -1,16 +1,16 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../errors.js";
-import { duringFirstConnect } from "../../first-connect.js";
 import { type Call, onAbort } from "../../store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { type Server, addressOf } from "../server-address.js";
-import { hasTimedOut } from "../timeouts.js";
 import { NoticeLog } from "./notices.js";
-import { type PgPool, checkOut, isPgPool, pingIdle, queryAndRelease } from "./pool.js";
+import { PoolSender } from "./pool-sender.js";
+import { isPgPool } from "./pool.js";
 import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
-import { connectTimeoutOf } from "./timeouts.js";
+import { isServerError } from "./server-errors.js";
+import { TableGate } from "./table-gate.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -75,11 +75,12 @@ export class Database {
   readonly isPool: boolean;
   readonly #client: PostgresClient & Extras;
   readonly #notices: NoticeLog;
+  readonly #tables = new TableGate();
   /** The last query on a single connection, which takes one at a time. */
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
   #isBinary: boolean;
-  #hasConnected = false;
+  #pool: PoolSender | undefined;
 
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
@@ -136,9 +137,25 @@ export class Database {
    * Sends a statement that must commit by itself. In the application's transaction, a rollback would undo a grant or
    * a renewal that the holder relies on. `starts` says that the caller holds nothing yet, and should not retry.
    */
-  autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
-    if (starts && this.#isBinary) return Promise.reject(permanent("other", BINARY));
-    if (isPgPool(this.#client)) return this.#onPool(this.#client, text, values, timeout);
+  async autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
+    if (starts && this.#isBinary) throw permanent("other", BINARY);
+    if (isPgPool(this.#client)) {
+      this.#pool ??= new PoolSender(this.#client, this.#tables, (error) => this.clientError(error, false));
+      return this.#pool.send(text, values, timeout);
+    }
+
+    if (this.#tables.holdsBack(text)) {
+      await this.#tables.pass(text, timeout, (probe) => this.#onClient(probe, [], timeout, starts));
+    }
+    try {
+      return await this.#onClient(text, values, timeout, starts);
+    } catch (error) {
+      this.#tables.failed(text, error);
+      throw error;
+    }
+  }
+
+  #onClient(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
     const message = "the PostgreSQL client is inside a transaction: give the store a Pool, or a Client of its own";
     return new Promise((resolve, reject) => {
       let [sent, abandoned] = [false, false];
@@ -192,22 +209,6 @@ export class Database {
     return networkError(SERVER, error, sent, this.#secrets());
   }
 
-  async #onPool(pool: PgPool, text: string, values: unknown[], timeout: Timeout): Promise<{ rows: object[] }> {
-    let waiting = checkOut(pool, timeout);
-    if (!this.#hasConnected) waiting = duringFirstConnect(waiting, timeout.signal, connectTimeoutOf(pool));
-    const client = await waiting.catch((error: unknown) => {
-      throw error instanceof StoreError || isServerError(error) ? error : this.clientError(error, false);
-    });
-    this.#hasConnected = true;
-    try {
-      return await queryAndRelease(client, text, values, timeout);
-    } catch (error) {
-      // The second is the pool's own `query_timeout`.
-      if (hasTimedOut(timeout.signal) || /read timeout/.test(`${error}`)) pingIdle(pool);
-      throw error;
-    }
-  }
-
   #firstRow(result: Result): object | undefined {
     if (!Array.isArray(result?.rows)) {
       throw permanent("other", "the PostgreSQL client's query() must resolve to { rows }, as that of `pg` does");
@@ -227,11 +228,6 @@ export class Database {
 function withoutCount(rows: object[]): object[] {
   const [first, count] = rows as unknown[];
   return Array.isArray(first) && typeof count === "number" ? first : rows;
-}
-
-function isServerError(error: unknown): error is { code: string; message?: string } {
-  const { code, syscall } = Object(error) as Record<string, string | undefined>;
-  return !syscall && /^[\dA-Z]{2}[\dP][\dA-Z]{2}$/.test(code ?? "");
 }
 
 /** The application may have its own parsers for `bigint`. @internal */

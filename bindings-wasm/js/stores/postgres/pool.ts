@@ -2,20 +2,21 @@
 // statement that waits for a place would run after its caller has given up.
 import { type Call, onAbort } from "../../store.js";
 import { timedOut } from "../failures.js";
-import { hasTimedOut } from "../timeouts.js";
+import { type Cancellable, type ClientFactory, cancelStatement } from "./cancel.js";
+import { isLockTimeout } from "./server-errors.js";
 
 /** @internal */
-export interface PgPool {
+export interface PgPool extends ClientFactory {
   idleCount: number;
   connect(): Promise<Pooled>;
 }
 
-interface Pooled {
+/** @internal */
+export interface Pooled extends Cancellable {
   query(text: string, values: unknown[]): Promise<Rows>;
   release(error?: unknown): void;
   on?(event: "error", listener: (error: unknown) => void): unknown;
   off?(event: "error", listener: (error: unknown) => void): unknown;
-  connection?: { stream?: { destroy?(): void } };
 }
 
 type Rows = { rows: object[] };
@@ -45,32 +46,57 @@ export function checkOut(pool: PgPool, timeout: Timeout): Promise<Pooled> {
   });
 }
 
-/** Sends a statement and returns the connection. As in `pool.query`, any failure removes it from the pool. @internal */
+/** Returns whether `error` is that of the pool's own `query_timeout`. @internal */
+export function isQueryTimeout(error: unknown): boolean {
+  return /read timeout/.test(`${error}`);
+}
+
+/**
+ * Sends a statement and returns the connection. As in `pool.query`, a failure removes it from the pool. A lock timeout
+ * does not, or each retry would open a connection.
+ * @internal
+ */
 export async function queryAndRelease(
+  pool: PgPool,
   client: Pooled,
   text: string,
   values: unknown[],
   timeout: Timeout,
 ): Promise<Rows> {
+  const sent = performance.now();
+  let isAbandoned = false;
   let fail!: (error: unknown) => void;
   let settle!: () => void;
+  const release = (error?: unknown) => {
+    client.release(error);
+    client.off?.("error", fail);
+  };
+
   try {
     const result = await new Promise<Rows>((resolve, reject) => {
       fail = reject;
-      settle = onAbort(timeout, () => reject(timedOut("PostgreSQL", true)));
+      settle = onAbort(timeout, () => {
+        isAbandoned = true;
+        reject(timedOut("PostgreSQL", true));
+      });
       client.on?.("error", fail);
       client.query(text, values).then(resolve, reject);
     });
-    client.release();
+    release();
     return result;
   } catch (error) {
-    client.release(error);
-    // With `pipeline: true`, the client would wait for the reply before it closes.
-    if (hasTimedOut(timeout.signal)) client.connection?.stream?.destroy?.();
+    if (isAbandoned || isQueryTimeout(error)) {
+      void cancelStatement(pool, client, performance.now() - sent).then(() => {
+        release(error);
+        // With `pipeline: true`, the client would wait for the reply before it closes.
+        client.connection?.stream?.destroy?.();
+      });
+    } else {
+      release(isLockTimeout(error) ? undefined : error);
+    }
     throw error;
   } finally {
     settle();
-    client.off?.("error", fail);
   }
 }
 
@@ -79,7 +105,7 @@ export function pingIdle(pool: PgPool): void {
   for (let left = pool.idleCount; left > 0; left--) {
     pool
       .connect()
-      .then((client) => queryAndRelease(client, "SELECT 1", [], { signal: AbortSignal.timeout(PING_TIMEOUT) }))
+      .then((client) => queryAndRelease(pool, client, "SELECT 1", [], { signal: AbortSignal.timeout(PING_TIMEOUT) }))
       .catch(() => {});
   }
 }

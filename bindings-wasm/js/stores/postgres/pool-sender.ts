@@ -1,0 +1,113 @@
+// Decides when a statement may be sent on a `pg.Pool`, so that a locked table keeps no more backends than the pool has.
+import { StoreError } from "../../errors.js";
+import { duringFirstConnect } from "../../first-connect.js";
+import { type Call, onAbort } from "../../store.js";
+import { timedOut } from "../failures.js";
+import { hasTimedOut } from "../timeouts.js";
+import { isCancellable } from "./cancel.js";
+import { type PgPool, type Pooled, checkOut, isQueryTimeout, pingIdle, queryAndRelease } from "./pool.js";
+import { isServerError } from "./server-errors.js";
+import type { TableGate } from "./table-gate.js";
+import { connectTimeoutOf } from "./timeouts.js";
+
+type Timeout = Pick<Call, "signal">;
+type Rows = { rows: object[] };
+
+/** A small pool may use all of its connections, since giving one up would cost it much of its rate. */
+const MIN_IN_FLIGHT = 4;
+
+/** @internal */
+export class PoolSender {
+  readonly #pool: PgPool;
+  readonly #tables: TableGate;
+  readonly #notConnected: (error: unknown) => StoreError;
+  #hasConnected = false;
+  #inFlight = 0;
+  /** The requests that have a connection, and wait for a statement to end. */
+  readonly #waiters = new Set<() => void>();
+
+  /** `notConnected` classifies an error of the client library while it connects. */
+  constructor(pool: PgPool, tables: TableGate, notConnected: (error: unknown) => StoreError) {
+    this.#pool = pool;
+    this.#tables = tables;
+    this.#notConnected = notConnected;
+  }
+
+  async send(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+    const sendProbe = async (probe: string) => this.#query(await this.#checkOut(timeout), probe, [], timeout);
+
+    for (;;) {
+      if (this.#tables.holdsBack(text)) await this.#tables.pass(text, timeout, sendProbe);
+
+      const client = await this.#checkOut(timeout);
+      while (this.#isFull(client)) await this.#waitForRoom(client, timeout);
+
+      // Another request may have timed out meanwhile.
+      if (!this.#tables.holdsBack(text)) return this.#sendNow(client, text, values, timeout);
+      client.release();
+    }
+  }
+
+  async #checkOut(timeout: Timeout): Promise<Pooled> {
+    let waiting = checkOut(this.#pool, timeout);
+    if (!this.#hasConnected) waiting = duringFirstConnect(waiting, timeout.signal, connectTimeoutOf(this.#pool));
+    const client = await waiting.catch((error: unknown) => {
+      throw error instanceof StoreError || isServerError(error) ? error : this.#notConnected(error);
+    });
+    this.#hasConnected = true;
+    return client;
+  }
+
+  /** A statement that cannot be cancelled keeps its backend while its table is locked, and the probe needs one too. */
+  #isFull(client: Pooled): boolean {
+    const limit = Math.max((this.#pool.options?.max ?? Infinity) - 1, MIN_IN_FLIGHT);
+    return this.#inFlight >= limit && !isCancellable(client);
+  }
+
+  /** Keeps `client`, or the request would have to queue behind the application's queries again. */
+  async #waitForRoom(client: Pooled, timeout: Timeout): Promise<void> {
+    let wake!: () => void;
+    let fail!: (error: unknown) => void;
+    let settle!: () => void;
+    try {
+      await new Promise<void>((resolve, reject) => {
+        wake = resolve;
+        this.#waiters.add(wake);
+        // A pool does not listen while the client is checked out.
+        fail = (error) => reject(this.#notConnected(error));
+        client.on?.("error", fail);
+        settle = onAbort(timeout, () => reject(timedOut("PostgreSQL", false)));
+      });
+    } catch (error) {
+      // The pool removes a client that has failed.
+      client.release();
+      throw error;
+    } finally {
+      settle();
+      client.off?.("error", fail);
+      this.#waiters.delete(wake);
+    }
+  }
+
+  async #sendNow(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+    this.#inFlight++;
+    try {
+      return await this.#query(client, text, values, timeout);
+    } catch (error) {
+      this.#tables.failed(text, error);
+      throw error;
+    } finally {
+      this.#inFlight--;
+      for (const wake of this.#waiters) wake();
+    }
+  }
+
+  async #query(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+    try {
+      return await queryAndRelease(this.#pool, client, text, values, timeout);
+    } catch (error) {
+      if (hasTimedOut(timeout.signal) || isQueryTimeout(error)) pingIdle(this.#pool);
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,106 @@
+// Holds back a client's statements while one of their tables is locked, as by `VACUUM FULL`. A statement cannot limit
+// that wait itself, so each one that timed out would leave a backend behind. The probes are the dialect's.
+import { StoreError } from "../../errors.js";
+import type { TableProbe } from "../../generated/types.js";
+import { wasm } from "../../module.js";
+import { type Call, onAbort } from "../../store.js";
+import { timedOut } from "../failures.js";
+import { LOCKED, isLockTimeout, isServerError } from "./server-errors.js";
+
+type Timeout = Pick<Call, "signal">;
+
+/** Sends a query without parameters, and rejects when its request times out. */
+type Send = (text: string) => Promise<unknown>;
+
+/** A probe in flight, whose result other requests share. */
+interface Shared {
+  /** It is also `false` if the probe ends without a result. */
+  readonly isLocked: Promise<boolean>;
+  readonly started: number;
+}
+
+/** The age in ms at which a probe is overdue. The server answers within 100 ms. */
+const OVERDUE = 500;
+
+/** The tables that must pass a probe before a client uses them again. @internal */
+export class TableGate {
+  /** A new client has doubts too, because short-lived processes would otherwise each leave a backend behind. */
+  readonly #doubts = new Set(["tenure_v1_lease"]);
+  readonly #probes = new Map<string, Shared>();
+
+  /** Returns whether `statement` must not be sent before it has passed. */
+  holdsBack(statement: string): boolean {
+    return this.#doubts.size > 0 && probesOf(statement).some(({ table }) => this.#doubts.has(table));
+  }
+
+  /** Doubts the tables of a statement that has failed, if it may have been waiting for one of them. */
+  failed(statement: string, error: unknown): void {
+    if (!mayHaveWaited(error)) return;
+    for (const { table } of probesOf(statement)) this.#doubts.add(table);
+  }
+
+  /** Rejects if one of the statement's tables is in doubt, and turns out to be locked. */
+  async pass(statement: string, timeout: Timeout, send: Send): Promise<void> {
+    for (const probe of probesOf(statement)) {
+      // Another request's probe may end without a result.
+      while (this.#doubts.has(probe.table)) {
+        const shared = this.#probes.get(probe.table);
+        const isLocked = await (shared ? this.#join(probe, shared, timeout) : this.#start(probe, send));
+        if (isLocked) {
+          const failure = { kind: "refused", permanent: false } as const;
+          throw new StoreError(failure, probe.message, { kind: "overloaded", code: LOCKED });
+        }
+      }
+    }
+  }
+
+  #start(probe: TableProbe, send: Send): Promise<boolean> {
+    const own = this.#isLocked(probe, send).finally(() => this.#forget(probe, shared));
+    const shared = { isLocked: own.catch(() => false), started: performance.now() };
+    this.#probes.set(probe.table, shared);
+    return own;
+  }
+
+  #join(probe: TableProbe, shared: Shared, timeout: Timeout): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      const settle = onAbort(timeout, () => {
+        // Its connection may have gone silent, and its request may have much more time than this one.
+        if (performance.now() - shared.started > OVERDUE) this.#forget(probe, shared);
+        reject(timedOut("PostgreSQL", false));
+      });
+      void shared.isLocked.then(resolve).then(settle);
+    });
+  }
+
+  #forget({ table }: TableProbe, shared: Shared): void {
+    if (this.#probes.get(table) === shared) this.#probes.delete(table);
+  }
+
+  async #isLocked({ table, text }: TableProbe, send: Send): Promise<boolean> {
+    try {
+      await send(text);
+    } catch (error) {
+      if (error instanceof StoreError) throw notSent(error);
+      if (isLockTimeout(error)) return true;
+      // The statement itself explains any other error, such as a missing table.
+    }
+    this.#doubts.delete(table);
+    return false;
+  }
+}
+
+function probesOf(statement: string): TableProbe[] {
+  return wasm().postgres_probes(statement);
+}
+
+function mayHaveWaited(error: unknown): boolean {
+  if (error instanceof StoreError) return error.failure.kind === "unknown";
+  // 57014 is the application's `statement_timeout`, or its client's cancel.
+  return !isServerError(error) || error.code === LOCKED || error.code === "57014";
+}
+
+/** Only the probe may have been executed, and it changes nothing. */
+function notSent(error: StoreError): StoreError {
+  if (error.failure.kind !== "unknown") return error;
+  return new StoreError({ kind: "notSent" }, error.message, { kind: error.kind });
+}
