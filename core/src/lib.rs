@@ -16,6 +16,7 @@ mod output;
 mod period;
 mod permit;
 mod quorum;
+mod refusal;
 mod reservation;
 mod role;
 mod shared_fence;
@@ -43,6 +44,11 @@ pub use period::{
 };
 pub use permit::{PermitLease, PermitReply, PermitRequest, SlotGrant};
 pub use quorum::{NodeReply, NodeRequest, Quorum, QuorumInput, QuorumOutput};
+#[cfg(target_has_atomic = "ptr")]
+#[doc(hidden)]
+pub use refusal::{FastPoller, FastPollers};
+#[doc(hidden)]
+pub use refusal::{Refusal, Refusals};
 #[doc(hidden)]
 pub use reservation::{Reserver, Seniority};
 pub use role::Role;

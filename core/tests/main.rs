@@ -29,6 +29,7 @@ mod quorum_blocking;
 mod quorum_release;
 mod quorum_renewal;
 mod quorum_waiting;
+mod refusals;
 mod renewal;
 mod reservation;
 mod shared_fence;

@@ -20,6 +20,10 @@ use crate::{
 /// The shortest pause between two polls, whatever the store reports.
 pub(super) const MIN_POLL_PAUSE: Micros = Micros(1_000);
 
+/// The longest pause after [`Lease::poll_soon`]. It is half of redis-py's default, because the waiter
+/// polls for all of Tenure's waiters.
+const SHORT_POLL_PAUSE: Micros = Micros(50_000);
+
 /// The state of a wait for the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Acquiring {
@@ -110,6 +114,28 @@ impl Acquiring {
 }
 
 impl Lease {
+    /// Brings the poll after a refusal forward to 50 ms from the last `handle`, or to the shortest
+    /// poll pause if that is longer. For Tenure's own drivers; not a stable API.
+    #[doc(hidden)]
+    pub fn poll_soon(&mut self) {
+        // The backoff after a failure is never shortened.
+        if let Phase::Acquiring(Acquiring { failures: 0, entry: None, .. }) = self.phase
+            && let RequestState::At(planned) = self.ttl_request
+        {
+            let pause = SHORT_POLL_PAUSE.max(self.config.timing().poll_floor);
+            self.ttl_request = RequestState::At(planned.min(self.now.timer_after(pause)));
+        }
+    }
+
+    /// Ends the wait at `until` at the latest, even that of a single try. Call it right after
+    /// `Acquire`, with a later time. For Tenure's own drivers; not a stable API.
+    #[doc(hidden)]
+    pub fn limit_wait(&mut self, until: Instant) {
+        if let Phase::Acquiring(acquiring) = &mut self.phase {
+            acquiring.until = acquiring.until.min(until);
+        }
+    }
+
     /// Ends the wait, and schedules the cleanup of anything that the attempt may have left in the
     /// store.
     pub(super) fn deny(&mut self, reason: DenyReason) {
