@@ -289,7 +289,7 @@ export class Driver implements Caller {
       if (output.kind === "request") {
         this.#send(output);
       } else {
-        if (output.event.kind === "acquired") this.wait = undefined;
+        if (output.event.kind === "acquired") this.#forgetWait();
         this.#closed ||= output.event.kind === "closed";
         this.#listener.event(output.event);
       }
@@ -354,7 +354,7 @@ export class Driver implements Caller {
   /** Cancels the reservation, if there may be one. That is clean-up, so it is timed and awaited like a release. */
   #endWait(op: OpId, nonce: Nonce, respondBy: Instant): void {
     const cancel = this.wait?.cancelReservation;
-    this.wait = undefined;
+    this.#forgetWait();
     if (!cancel) return;
 
     const call = new PendingCall(this, { kind: "release", nonce } as const, respondBy);
@@ -364,6 +364,11 @@ export class Driver implements Caller {
       this.#settle(flight);
       this.handle({ kind: "tick" });
     });
+  }
+
+  #forgetWait(): void {
+    if (this.wait) this.wait.hasEnded = true;
+    this.wait = undefined;
   }
 
   #unwatch(): void {
@@ -383,6 +388,7 @@ export class Driver implements Caller {
       return this.#fail(flight, new StoreError({ kind: "unknown" }, message, { cause }), true);
     }
     this.#settle(flight);
+    if (reply.kind === "busy" && this.wait?.pollsSoon) this.#machine.pollSoon();
     // Clean-up can succeed although the request that mattered failed.
     if (flight.call.request.kind !== "release") this.#errors?.delete(flight.node);
     this.#listener.replied(reply);

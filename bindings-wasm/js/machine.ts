@@ -60,6 +60,11 @@ export abstract class Machine<Input, Output> {
     this.#raw.remember(seen);
   }
 
+  /** Brings the poll after a refusal forward. @internal */
+  pollSoon(): void {
+    this.#raw.poll_soon();
+  }
+
   /** While it is pending, call it again after each `handle`, before `poll`. @internal */
   detach(now: Instant): DetachStep {
     return this.#raw.detach(now);

@@ -5,6 +5,10 @@ import type { Input, Instant, Request as LockRequest } from "./vocabulary.js";
 export interface CurrentWait extends WaitStart {
   /** Set by a store that may have made a reservation. The driver calls it if the wait ends without a grant. */
   cancelReservation?: (call: PendingCall<LockRequest>) => Promise<void>;
+  /** Set by a store if the poll after its latest refusal is to come soon (L24). */
+  pollsSoon?: boolean;
+  /** Set by the driver once the wait is over. */
+  hasEnded?: boolean;
 }
 
 /** What the calls of one driver share. */

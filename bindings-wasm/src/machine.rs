@@ -27,6 +27,9 @@ pub(crate) trait Driven {
     fn remember(&mut self, token: Token);
     fn release_found_gone(&self) -> bool;
 
+    /// Only a `Lease` reserves, and so polls often.
+    fn poll_soon(&mut self) {}
+
     /// Only a `Lease` can be detached. JavaScript refuses the others first.
     fn detach(&mut self, _now: Instant) -> Poll<Result<Detached, DetachError>> {
         Poll::Ready(Err(DetachError::NotHeld))
@@ -68,6 +71,10 @@ macro_rules! driven {
 pub(crate) use driven;
 
 driven!(Lease {
+    fn poll_soon(&mut self) {
+        self.poll_soon();
+    }
+
     fn detach(&mut self, now: Instant) -> Poll<Result<Detached, DetachError>> {
         self.detach(now)
     }
@@ -112,6 +119,10 @@ impl RawMachine {
 
     pub fn release_found_gone(&self) -> bool {
         self.machine.release_found_gone()
+    }
+
+    pub fn poll_soon(&mut self) {
+        self.machine.poll_soon();
     }
 
     /// Returns a `DetachStep`.

@@ -11,7 +11,7 @@ use alloc::{
 };
 
 use tenure_core::{
-    Leader as Leading, NodeReply, NodeRequest, Nonce, PermitReply, ReadToken, Reply,
+    Leader as Leading, NodeReply, NodeRequest, Nonce, PermitReply, ReadToken, Refusal, Reply,
     RequestKind as Request, Seniority, Token,
 };
 use tenure_dialects::redis::{
@@ -56,6 +56,12 @@ js_struct! {
     struct RedisLock: FromJs {
         keyspace: RedisKeyspace, name: String, request: Request, seniority: Option<Seniority>
     }
+}
+
+#[cfg(feature = "redis")]
+js_struct! {
+    /// The reply to an acquire, and whether its waiter now has the reservation behind a foreign holder.
+    struct RedisReserved: ToJs { reply: Reply, is_foreign: bool }
 }
 
 #[cfg(feature = "redis")]
@@ -117,10 +123,7 @@ dialect! {
         let RedisLock { keyspace, name, request, seniority } = question;
         let layout = keyspace.layout();
         let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
-            let lock = name.as_bytes();
-            let started =
-                reservation::start(keyspace.namespace(), layout, lock, request, seniority);
-            return run(&keyspace, started, exchange);
+            return Ok(run_in_turn(&keyspace, &name, request, seniority, exchange)?.0);
         };
 
         // The client has an ID, so its locks use the fair queue.
@@ -131,6 +134,16 @@ dialect! {
         }
         let key = related_key(queue::key_prefix, &name);
         run(&keyspace, queue::start(layout, name.as_bytes(), &key, client, request), exchange)
+    }
+
+    /// Runs an acquire that may reserve the next grant.
+    fn redis_reserve(
+        question: RedisLock,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<RedisReserved, Stop> {
+        let RedisLock { keyspace, name, request, seniority } = question;
+        let (reply, refusal) = run_in_turn(&keyspace, &name, request, seniority, exchange)?;
+        Ok(RedisReserved { reply, is_foreign: refusal == Refusal::Foreign })
     }
 
     /// Runs a reader's request for a shared lock.
@@ -354,6 +367,22 @@ pub(crate) fn run<'a, A: Ask>(
             Step::Done(outcome) => return outcome.map_err(failed),
         };
     }
+}
+
+/// Runs a request for a lock without a queue.
+#[cfg(feature = "redis")]
+#[inline(never)]
+fn run_in_turn(
+    keyspace: &RedisKeyspace,
+    name: &str,
+    request: Request,
+    seniority: Option<Seniority>,
+    exchange: &mut Redis,
+) -> Result<reservation::Explained, Stop> {
+    let lock = name.as_bytes();
+    let started =
+        reservation::start(keyspace.namespace(), keyspace.layout(), lock, request, seniority);
+    run(keyspace, started, exchange)
 }
 
 #[inline(never)]

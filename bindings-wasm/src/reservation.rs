@@ -3,7 +3,7 @@
 
 use alloc::string::String;
 
-use tenure_core::{Instant, Reserver, Seniority, Wait, Waiting};
+use tenure_core::{Instant, Refusal, Reserver, Seniority, Wait, Waiting};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -30,4 +30,10 @@ pub fn seniority(start: &JsValue, now: &JsValue) -> Result<JsValue, JsValue> {
 
     let reserver = Reserver::new(since, lock.as_bytes(), Waiting::PollAndWatch, entropy, wait);
     Ok(reserver.map(|reserver| reserver.seniority(now)).to_js())
+}
+
+/// Returns how many waits of a process may poll often at the same time.
+#[wasm_bindgen]
+pub fn max_fast_pollers() -> usize {
+    Refusal::MAX_FAST_POLLERS
 }

@@ -116,6 +116,25 @@ for (const [title, { connect, prolong }] of Object.entries(stores)) {
   });
 }
 
+test("Redis: the reserver is told of a foreign holder, with the true remaining time", timeout, async (t) => {
+  await server.cli("SET", "c", "redis-py", "PX", "3600000");
+  const store = redis(server.url, quiet);
+  t.after(() => store.close());
+  const told = deferred();
+  intercept(store, async (_, send) => {
+    const result = await send();
+    if (result?.isForeign) told.resolve(result.reply);
+    return result;
+  });
+
+  const granted = new LockManager(store).request("c", Boolean);
+  const { kind, retryAfter } = await told.promise;
+  assert.ok(kind === "busy" && retryAfter > 3_000_000_000, `${kind} ${retryAfter}`);
+
+  await server.cli("DEL", "c");
+  assert.ok(await granted);
+});
+
 test("only the oldest subscribed writer of a store may reserve, and every release wakes it", async () => {
   let listener;
   const waiters = new Waiters(async (given) => void (listener = given), assert.fail, 60_000);

@@ -6,9 +6,9 @@ use alloc::{
 };
 use core::{error, fmt, time::Duration};
 
-use tenure_core::{Failure, Reply, RequestKind, Seniority, Token};
+use tenure_core::{Failure, Refusal, Reply, RequestKind, Seniority, Token};
 
-use crate::{error::Error, host::Host};
+use crate::{error::Error, host::Host, mutex::Mutex};
 
 /// Executes the requests of a [`Client`](crate::Client), which clones it for each call.
 ///
@@ -61,6 +61,18 @@ pub struct Request {
     pub seniority: Option<Seniority>,
     /// The token of the lease, once it is granted.
     pub(crate) token: Option<Token>,
+    /// Receives the cause of a refusal, if the request is a waiter's acquire.
+    pub(crate) refusal: Option<Arc<Mutex<Refusal>>>,
+}
+
+impl Request {
+    /// Gives the cause of the [`Reply::Busy`] that this request is about to get.
+    #[doc(hidden)]
+    pub fn explain(&self, refusal: Refusal) {
+        if let Some(cause) = &self.refusal {
+            *cause.lock() = refusal;
+        }
+    }
 }
 
 /// Omits the nonce.

@@ -11,7 +11,8 @@ use core::{
 };
 
 use tenure_core::{
-    Basis, DenyReason, Event, Failure, Held, Instant, LeaseConfig, LossReason, Wait,
+    Basis, DenyReason, Event, Failure, FastPoller, FastPollers, Held, Instant, LeaseConfig,
+    LossReason, Refusal, Refusals, Wait,
 };
 
 use crate::{
@@ -26,6 +27,8 @@ use crate::{
 
 /// How many steps one poll takes, so that a stream that is always ready cannot block the executor.
 const STEPS_PER_POLL: usize = 64;
+
+static FAST_POLLERS: FastPollers = FastPollers::new();
 
 /// Is notified of each step of a call.
 pub(crate) trait Observer {
@@ -80,17 +83,16 @@ pub(crate) struct Call<'a, H: Host, S: Machine, O> {
     cause: Option<String>,
     /// The denial or the loss.
     error: Option<Error>,
+    refusals: Refusals,
+    /// Set while the wait polls often, because the holder is foreign.
+    fast_poller: Option<FastPoller<'static>>,
     /// This call's grant, which the driver forgets when the lease ends.
     #[cfg(feature = "sqlx")]
     grant: Option<Arc<Grant>>,
 }
 
 impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
-    pub(crate) const fn new(
-        driver: &'a mut Driver<H, S>,
-        config: LeaseConfig,
-        observer: O,
-    ) -> Self {
+    pub(crate) fn new(driver: &'a mut Driver<H, S>, config: LeaseConfig, observer: O) -> Self {
         let late_polls = LatePolls::new(config.attempt_timeout());
         Self {
             driver,
@@ -100,6 +102,8 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
             late_polls,
             cause: None,
             error: None,
+            refusals: Refusals::default(),
+            fast_poller: None,
             #[cfg(feature = "sqlx")]
             grant: None,
         }
@@ -117,11 +121,16 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         if self.driver.is_active {
             self.release_previous(name, wait).await?;
         }
-        self.driver.store.acquire(&self.driver.host, self.config, name, wait)?;
-        self.driver.is_active = true;
-        name.clone_into(&mut self.driver.name);
+        self.acquire(name, wait)?;
 
-        let result = self.work(work).await;
+        let mut work = Some(work);
+        let result = loop {
+            let result = self.work(&mut work).await;
+            if !matches!(result, Err(Error::Busy)) || !self.refusals.call_for_last_try(()) {
+                break result;
+            }
+            self.begin_last_try(name).await?;
+        };
 
         self.release();
         let timeout =
@@ -141,6 +150,34 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
             return Err(error.with_commits(grant.fenced_queue().commits().count()));
         }
         Err(error)
+    }
+
+    fn acquire(&mut self, name: &str, wait: Wait) -> Result<(), Error> {
+        self.driver.store.acquire(&self.driver.host, self.config, name, wait)?;
+        self.driver.is_active = true;
+        name.clone_into(&mut self.driver.name);
+
+        // An earlier wait's refusals do not count for this one.
+        self.driver.store.take_refusal();
+        self.refusals = Refusals::default();
+        Ok(())
+    }
+
+    /// Starts the single try that ends a wait which only a reservation has kept from the lock (L23).
+    async fn begin_last_try(&mut self, name: &str) -> Result<(), Error> {
+        let limit = after(self.driver.host.now(), Refusal::LAST_TRY_TIMEOUT);
+        self.close(limit, |_| false).await;
+        self.error = None;
+        if self.driver.is_active || self.driver.host.now() >= limit {
+            let reason = DenyReason::Failed(Failure::NotSent);
+            return Err(Error::Denied { reason, cause: self.cause.take() });
+        }
+
+        self.acquire(name, Wait::Once)?;
+        if let Some(lease) = self.driver.store.lease() {
+            lease.limit_wait(limit);
+        }
+        Ok(())
     }
 
     /// Releases a lease that the previous call has left in the store, because that call was
@@ -176,12 +213,11 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
     }
 
     /// Waits for the grant, and polls the work while the lease is valid. The work is dropped on
-    /// return.
+    /// return. Without a grant, `start` is left as it was.
     async fn work<F: Future>(
         &mut self,
-        work: impl FnOnce(Guard<H>) -> F,
+        start: &mut Option<impl FnOnce(Guard<H>) -> F>,
     ) -> Result<F::Output, Error> {
-        let mut start = Some(work);
         let mut running = pin!(None);
         poll_fn(|cx| {
             let mut until = self.drive(cx);
@@ -270,6 +306,10 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
 
             let step = self.driver.store.step(&self.driver.host, cx);
             self.observer.observe(&step, &self.config);
+            if let Some(refusal) = self.driver.store.take_refusal() {
+                self.refused(refusal);
+            }
+
             match step {
                 Step::Continue | Step::Replied { .. } => {}
                 Step::Failed(message) => self.request_failed(message),
@@ -286,6 +326,18 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
         Instant::ZERO
     }
 
+    /// Records a refusal, and polls often behind a foreign holder (L24).
+    fn refused(&mut self, refusal: Refusal) {
+        self.refusals.record((), refusal);
+
+        self.fast_poller = FAST_POLLERS.admit(self.fast_poller.take(), refusal);
+        if self.fast_poller.is_some()
+            && let Some(lease) = self.driver.store.lease()
+        {
+            lease.poll_soon();
+        }
+    }
+
     /// Logs a failure, unless it repeats the last one. If a late poll explains it, that is logged.
     fn request_failed(&mut self, message: String) {
         if self.late_polls.explains_failures()
@@ -300,6 +352,10 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "guards follow the deadline, not events")]
     fn handle(&mut self, event: Event) {
+        if matches!(event, Event::Acquired { .. } | Event::Denied { .. }) {
+            self.fast_poller = None;
+        }
+
         match event {
             Event::Acquired { token, .. } => {
                 let proof = self.driver.store.proof();

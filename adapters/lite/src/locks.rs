@@ -101,6 +101,9 @@ impl<H: Host, S: Store> Locks<H, S> {
     /// Like [`with`](Self::with), but waits for the lock for at most `timeout`. It does not limit
     /// the work. Withdrawing an unanswered request can take one attempt timeout more.
     ///
+    /// If only another waiter's reservation has kept it from a free lock, it ends with one try,
+    /// which adds a round trip and at most 1 s.
+    ///
     /// # Errors
     ///
     /// Those of `with`, and [`Error::Busy`].

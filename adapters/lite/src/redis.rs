@@ -6,7 +6,7 @@ use core::{
     task::{Context, Poll},
 };
 
-use tenure_core::{Event, Held, Instant, LeaseConfig, Token, Wait};
+use tenure_core::{Event, Held, Instant, Lease, LeaseConfig, Refusal, Token, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
 
 use crate::{
@@ -136,13 +136,23 @@ impl<C: Connect> Machine for Redis<C> {
         self.lock.as_ref().is_some_and(|lock| lock.is_renewing())
     }
 
+    fn take_refusal(&mut self) -> Option<Refusal> {
+        self.lock.as_mut()?.take_refusal()
+    }
+
+    fn lease(&mut self) -> Option<&mut Lease> {
+        Some(self.lock.as_mut()?.lease())
+    }
+
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {
         // Poll the socket first. A reply that has arrived must be handled before its timeout. And
         // if the server has closed the idle socket, a request on it would fail and wait for a
         // retry.
         if self.was_idle {
             self.was_idle = false;
-            self.poll_socket(host, cx);
+            if self.poll_socket(host, cx) {
+                return Step::Continue;
+            }
         }
 
         let Some(lock) = &mut self.lock else { return Step::Wait(None) };

@@ -12,7 +12,7 @@ use core::{
 };
 
 use tenure_core::{
-    Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Reply,
+    Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output, Refusal, Reply,
     RequestKind, Token, Wait,
 };
 use tenure_dialects::endpoint;
@@ -22,6 +22,7 @@ use crate::{
     backend::{Backend, BackendError, Request},
     error::Error,
     host::Host,
+    mutex::Mutex,
     reservation::Reservation,
     store::{Machine, Step},
 };
@@ -44,6 +45,8 @@ pub(crate) struct Requests<B: Backend> {
     /// When the client began to wait for this lock, which can be before this call.
     waiting_since: Instant,
     reservation: Option<Reservation>,
+    /// The cause of the last refusal, until it is taken.
+    refusal: Option<Refusal>,
     /// Whether the lease has closed. That is reported to the call only when no late grant is left
     /// to release.
     is_closed: bool,
@@ -57,6 +60,8 @@ struct Exchange<B: Backend> {
     respond_by: Instant,
     /// Whether this is an acquire whose release has been sent, and may reach the store first.
     is_withdrawn: bool,
+    /// Where the backend puts the cause of a refusal.
+    refusal: Option<Arc<Mutex<Refusal>>>,
     outcome: Pin<Box<B::Future>>,
 }
 
@@ -87,6 +92,7 @@ impl<B: Backend> Requests<B> {
             exchanges: Vec::new(),
             waiting_since: Instant::NEVER,
             reservation: None,
+            refusal: None,
             is_closed: false,
         }
     }
@@ -119,12 +125,15 @@ impl<B: Backend> Requests<B> {
         let timeout = self.lease.config().attempt_timeout();
         let respond_by = after(now, timeout);
 
+        let seniority = self.reservation().map(|reservation| reservation.send(now, kind));
+        let refusal = seniority.map(|_| Arc::default());
         let request = Request {
             name: Arc::clone(&self.name),
             kind,
             timeout,
-            seniority: self.reservation().map(|reservation| reservation.send(now, kind)),
+            seniority,
             token: self.grant.map(|(token, _)| token),
+            refusal: refusal.clone(),
         };
         let outcome = Box::pin(self.backend.execute(host, request));
         self.exchanges.push(Exchange {
@@ -133,6 +142,7 @@ impl<B: Backend> Requests<B> {
             sent: now,
             respond_by,
             is_withdrawn: false,
+            refusal,
             outcome,
         });
     }
@@ -158,6 +168,9 @@ impl<B: Backend> Requests<B> {
         }
         self.lease.handle_reply_first(now, Input::Reply { op: exchange.op, reply, as_of: None });
 
+        if let Reply::Busy { .. } = reply {
+            self.refusal = exchange.refusal.as_ref().map(|refusal| *refusal.lock());
+        }
         if let (Reply::Granted { nonce, .. }, Some(held)) = (reply, self.lease.held(now)) {
             self.grant.get_or_insert((held.token, nonce));
             self.reservation = None;
@@ -248,6 +261,14 @@ impl<B: Backend> Machine for Requests<B> {
 
     fn is_renewing(&self) -> bool {
         self.exchanges.iter().any(Exchange::is_renewal)
+    }
+
+    fn take_refusal(&mut self) -> Option<Refusal> {
+        self.refusal.take()
+    }
+
+    fn lease(&mut self) -> Option<&mut Lease> {
+        Some(&mut self.lease)
     }
 
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step {

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use core::{task::Context, time::Duration};
 
-use tenure_core::{Event, Held, Instant, LeaseConfig, Reply, Wait};
+use tenure_core::{Event, Held, Instant, Lease, LeaseConfig, Refusal, Reply, Wait};
 
 use crate::{error::Error, host::Host};
 
@@ -35,6 +35,16 @@ pub trait Machine {
 
     /// Returns whether a renewal is in flight.
     fn is_renewing(&self) -> bool;
+
+    /// Returns the cause of the last step's refusal, if the store has reservations.
+    fn take_refusal(&mut self) -> Option<Refusal> {
+        None
+    }
+
+    /// Returns the lease, to adjust its wait. Only a store with reservations needs that.
+    fn lease(&mut self) -> Option<&mut Lease> {
+        None
+    }
 
     /// Handles one output of the state machine, or one result of the I/O.
     fn step(&mut self, host: &impl Host, cx: &mut Context<'_>) -> Step;

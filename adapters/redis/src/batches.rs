@@ -14,12 +14,13 @@ use std::{
 
 use futures_util::{StreamExt as _, stream};
 use redis::{Cmd, Value, cmd};
-use tenure_core::{Failure, Reply, RequestKind, Seniority};
+use tenure_core::{Failure, RequestKind, Seniority};
 use tenure_dialects::redis::{
     Ask as _, Script,
     batch::{self, MOST, Outcome},
+    reservation::InTurn,
 };
-use tenure_store::{Call, LockName, StoreError};
+use tenure_store::{Answer, Call, LockName, StoreError};
 use tokio::{
     runtime::Handle,
     sync::{mpsc, oneshot},
@@ -54,7 +55,7 @@ struct Entry {
     request: RequestKind,
     seniority: Option<Seniority>,
     /// Receives the result, or `None` if the request must be sent alone.
-    reply: oneshot::Sender<Option<Result<Reply, StoreError>>>,
+    reply: oneshot::Sender<Option<Result<Answer, StoreError>>>,
     /// Counts the request even after its caller gives up, so that a release cannot overtake it.
     counted: InProgress,
 }
@@ -69,12 +70,12 @@ impl Batches {
     }
 
     /// Executes `call` in a batch, or else through `alone`.
-    pub(crate) async fn execute<F: Future<Output = Result<Reply, StoreError>>>(
+    pub(crate) async fn execute<F: Future<Output = Result<Answer, StoreError>>>(
         &self,
         keys: &KeyOptions,
         call: Call<'_>,
         alone: impl FnOnce() -> F,
-    ) -> Result<Reply, StoreError> {
+    ) -> Result<Answer, StoreError> {
         let Shared { session, in_progress, is_disabled } = &*self.shared;
         let is_first = in_progress.fetch_add(1, Ordering::AcqRel) == 0;
         let counted = InProgress(Arc::clone(&self.shared));
@@ -141,7 +142,10 @@ impl Shared {
         match outcome {
             Outcome::Ran(text) => {
                 let mut replies = batch::replies(text);
-                finish(entries, |request| Some(request.read(replies.next()??).ok_or_else(garbled)));
+                finish(entries, |request| {
+                    let read = InTurn(request).read(replies.next()??).ok_or_else(garbled);
+                    Some(read.map(|(reply, refusal)| Answer::explained(reply, refusal)))
+                });
             }
             Outcome::Unknown => {
                 let error = error_in(&value).map_or_else(garbled, |it| server_error(address, &it));
@@ -190,7 +194,7 @@ fn pack(keys: &KeyOptions, entries: &[Entry]) -> Option<Cmd> {
 /// Passes each entry its result. `None` tells the caller to send its request alone.
 fn finish(
     entries: Vec<Entry>,
-    mut result: impl FnMut(RequestKind) -> Option<Result<Reply, StoreError>>,
+    mut result: impl FnMut(RequestKind) -> Option<Result<Answer, StoreError>>,
 ) {
     for Entry { request, reply, counted, .. } in entries {
         // Uncount it first, so that the caller's next request does not find this one in progress.

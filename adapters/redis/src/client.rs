@@ -40,22 +40,23 @@ impl Client {
     /// Executes a request. That of a long waiter may also reserve the next grant.
     pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let Some(seniority) = reservations::long_waiter(&call) else {
-            return Ok(self.send(call).await?.into());
+            return self.send(call).await;
         };
         let waiters = &self.wakeups.waiters;
         // Boxed, so that it does not enlarge the future of every request.
         let execute =
             Box::pin(reservations::execute(self, waiters, call.lock.as_bytes(), call, seniority));
-        Ok(execute.await?.into())
+        execute.await
     }
 
     /// Sends a request as a script call of its own, not in a batch.
-    async fn send_alone(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+    async fn send_alone(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let namespace = self.keys.namespace().unwrap_or_default();
         let lock = call.lock.as_bytes();
         let seniority = call.notices.seniority();
         let start = || reservation::start(namespace, self.layout, lock, call.request, seniority);
-        self.run(start, call.time_left).await
+        let (reply, refusal) = self.run(start, call.time_left).await?;
+        Ok(Answer::explained(reply, refusal))
     }
 
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
@@ -122,10 +123,10 @@ impl Reservable for Client {
         self.nodes.is_subscribed()
     }
 
-    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+    async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         let lock = call.lock.as_bytes();
         if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
-            return Ok(self.watch(lock, call).await?.reply);
+            return self.watch(lock, call).await;
         }
 
         self.resubscribe();
@@ -139,6 +140,6 @@ impl Reservable for Client {
     }
 
     async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        self.send_alone(call).await
+        Ok(self.send_alone(call).await?.reply)
     }
 }

@@ -2,7 +2,7 @@
 use std::os::fd::OwnedFd;
 use std::{fmt, pin::Pin, ptr, sync::Arc, time::Duration};
 
-use tenure_core::{Instant, LeaseConfig, Reply, RequestKind, Waiting};
+use tenure_core::{Instant, LeaseConfig, Refusal, Reply, RequestKind, Waiting};
 
 use crate::{
     Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Permits, Pruner,
@@ -244,19 +244,29 @@ pub struct Answer {
     /// When the message that produced this reply was sent, if that was before the store received
     /// this call.
     pub as_of: Option<Instant>,
+    /// The cause of a [`Reply::Busy`].
+    #[doc(hidden)]
+    pub refusal: Refusal,
 }
 
 impl Answer {
     /// Creates the answer from a message that was sent at `as_of` on behalf of several requests.
     #[must_use]
     pub const fn shared(reply: Reply, as_of: Instant) -> Self {
-        Self { reply, as_of: Some(as_of) }
+        Self { reply, as_of: Some(as_of), refusal: Refusal::Held }
+    }
+
+    /// Creates the answer of a store that gives the cause of a refusal.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn explained(reply: Reply, refusal: Refusal) -> Self {
+        Self { reply, as_of: None, refusal }
     }
 }
 
 impl From<Reply> for Answer {
     fn from(reply: Reply) -> Self {
-        Self { reply, as_of: None }
+        Self::explained(reply, Refusal::Held)
     }
 }
 

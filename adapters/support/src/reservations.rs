@@ -6,7 +6,7 @@
 use std::{borrow::Borrow, hash::Hash};
 
 use tenure_core::{Reply, RequestKind, Seniority};
-use tenure_store::{Call, StoreError};
+use tenure_store::{Answer, Call, StoreError};
 
 use crate::waiters::Waiters;
 
@@ -16,7 +16,7 @@ pub trait Reservable: Sync {
     fn has_wake_ups(&self) -> bool;
 
     /// Executes `call`. An acquire carries the seniority in its notices.
-    fn send(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+    fn send(&self, call: Call<'_>) -> impl Future<Output = Result<Answer, StoreError>> + Send;
 
     /// Cancels the reservation of the waiter whose `Unwatch` this is, and wakes the others.
     fn cancel(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
@@ -39,7 +39,7 @@ pub async fn execute<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, T>(
     key: &Q,
     call: Call<'_>,
     seniority: Seniority,
-) -> Result<Reply, StoreError> {
+) -> Result<Answer, StoreError> {
     let can_reserve = matches!(call.request, RequestKind::Acquire { .. }) && store.has_wake_ups();
     if can_reserve {
         waiters.allow_reserving(key, seniority.id);
@@ -48,16 +48,16 @@ pub async fn execute<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, T>(
 
     let seniority = Seniority { reserves: can_reserve && was_reserving, ..seniority };
     let notices = &call.notices.clone().with_seniority(Some(seniority));
-    let reply = store.send(Call { notices, ..call }).await;
+    let answer = store.send(Call { notices, ..call }).await;
 
     // The waiter left during this request. Either the request is its `Unwatch`, or it is an acquire
     // that may have made a new reservation after the `Unwatch` had cancelled the old one.
     let has_left = was_reserving && !waiters.is_reserving(key, seniority.id);
     // A late grant has ended the reservation, and must be released without delay.
-    if has_left && !matches!(reply, Ok(Reply::Granted { .. })) {
+    if has_left && !matches!(answer, Ok(Answer { reply: Reply::Granted { .. }, .. })) {
         let request = RequestKind::Unwatch { nonce: call.request.nonce() };
         // If it fails, the reservation expires.
         drop(store.cancel(Call { request, ..call }).await);
     }
-    reply
+    answer
 }

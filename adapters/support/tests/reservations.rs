@@ -9,7 +9,7 @@ use std::{
 };
 
 use tenure_core::{Nonce, Reply, RequestKind, Seniority};
-use tenure_store::{Call, LockName, Notices, StoreError};
+use tenure_store::{Answer, Call, LockName, Notices, StoreError};
 use tenure_support::{
     Waiters, locked,
     reservations::{self, Reservable},
@@ -65,7 +65,7 @@ impl Reservable for Store {
         true
     }
 
-    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+    async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {
         if let RequestKind::Watch { nonce } = call.request {
             self.waiters.add(KEY, nonce, call.notices).keep();
         } else if let RequestKind::Unwatch { nonce } = call.request {
@@ -75,7 +75,7 @@ impl Reservable for Store {
             yield_now().await;
             self.note("reserve", call);
         }
-        Ok(Reply::Busy { retry_after: None, holder: None })
+        Ok(Reply::Busy { retry_after: None, holder: None }.into())
     }
 
     async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {

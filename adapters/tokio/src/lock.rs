@@ -102,6 +102,9 @@ impl Lock {
     /// With a timeout of zero, it behaves like [`try_acquire`](Self::try_acquire). This method is
     /// cancel-safe, like [`acquire`](Self::acquire).
     ///
+    /// If only another waiter's reservation has kept it from a free lock, it ends with one try,
+    /// which adds a round trip and at most 1 s.
+    ///
     /// # Errors
     ///
     /// [`AcquireError::Busy`] if the lock stays held until the timeout, or any other

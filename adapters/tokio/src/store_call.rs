@@ -2,7 +2,9 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
-use tenure_core::{Failure, Instant, Leader, NodeReply, NodeRequest, Nonce, Reply, RequestKind};
+use tenure_core::{
+    Failure, Instant, Leader, NodeReply, NodeRequest, Nonce, Refusal, Reply, RequestKind,
+};
 use tenure_store::{Answer, Call, ErrorKind, NodeCall, Notices, StoreError};
 
 use crate::context::{Contended, LockContext};
@@ -165,6 +167,14 @@ impl Response {
     pub(crate) const fn granted_nonce(&self) -> Option<Nonce> {
         match *self {
             Self::Store(Answer { reply: Reply::Granted { nonce, .. }, .. }) => Some(nonce),
+            Self::Store(_) | Self::Node(_) | Self::Proclaimed => None,
+        }
+    }
+
+    /// Returns the cause, if the response refuses an acquire on one server.
+    pub(crate) const fn refusal(&self) -> Option<Refusal> {
+        match *self {
+            Self::Store(Answer { reply: Reply::Busy { .. }, refusal, .. }) => Some(refusal),
             Self::Store(_) | Self::Node(_) | Self::Proclaimed => None,
         }
     }

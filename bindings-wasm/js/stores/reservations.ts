@@ -2,7 +2,7 @@
 import { clock } from "../clock.js";
 import type { Seniority } from "../generated/types.js";
 import { wasm } from "../module.js";
-import { PendingCall } from "../pending-call.js";
+import { type CurrentWait, PendingCall } from "../pending-call.js";
 import type { Call } from "../store.js";
 import type { Reply, Request } from "../vocabulary.js";
 import type { Waiters } from "./waiters.js";
@@ -15,6 +15,8 @@ export interface Reservable {
   payload(lock: string): string;
   /** Sends `request` for the lock of `call`. An `unwatch` cancels the waiter's reservation. */
   send(call: Call, request: Request, seniority?: Seniority): Promise<Reply>;
+  /** Sends an acquire that may reserve, for a store in which that can change the pace of `wait`. */
+  reserve?(call: Call, seniority: Seniority, wait: CurrentWait): Promise<Reply>;
 }
 
 /** Stands for every caller that has not waited long. A store treats them all alike, so it can reuse their command. */
@@ -25,6 +27,7 @@ export function acquireInTurn(store: Reservable, call: Call): Promise<Reply> {
   const driver = PendingCall.callerOf(call);
   const wait = driver?.wait;
   if (!wait || !store.waiters) return store.send(call, call.request);
+  wait.pollsSoon = false;
 
   const seniority: Seniority | undefined = wasm().seniority(wait, clock.now());
   if (!seniority) return store.send(call, call.request);
@@ -37,7 +40,8 @@ export function acquireInTurn(store: Reservable, call: Call): Promise<Reply> {
   const { lock, hint } = call;
   const cancel = ({ request, signal }: Call) => cancelReservation(store, { lock, hint, request, signal }, seniority);
   wait.cancelReservation = cancel;
-  return store.send(call, call.request, seniority).then(async (reply) => {
+  const sent = store.reserve?.(call, seniority, wait) ?? store.send(call, call.request, seniority);
+  return sent.then(async (reply) => {
     // The driver's cancellation may have overtaken this request.
     const hasLeft = driver.wait !== wait;
     if (hasLeft && reply.kind === "busy") await cancel(call);

@@ -4,6 +4,7 @@ import { StoreError } from "tenure";
 import { inner } from "../inner.mjs";
 import { between, chance, now, sleep } from "./time.mjs";
 
+const { setPace } = await inner("stores/fast-pollers");
 const { openPermit } = await inner("stores/permit");
 const { acquireInTurn } = await inner("stores/reservations");
 
@@ -59,6 +60,11 @@ export class Link {
       waiters: this.wakeUps === "none" ? undefined : { allowReserving: (_, hint) => watching.has(hint) },
       payload: (lock) => lock,
       send: (call, request, waiter) => this.#ask({ ask: (arrived) => server.ask(arrived, waiter) }, call, request),
+      async reserve(call, waiter, wait) {
+        const { isForeign = false, ...reply } = await store.send(call, call.request, waiter);
+        setPace(wait, isForeign);
+        return reply;
+      },
     };
     return (call) => {
       if (call.request.kind === "watch") watching.add(call.hint);

@@ -6,6 +6,8 @@ export const RESERVATION_TTL = 2_000;
 export class ReservationServer {
   /** When a free lock was refused because it was reserved, and to which link. */
   refusals = [];
+  /** The locks that a client of another library holds. It ignores reservations, and its release wakes nobody. */
+  foreign = new Set();
   #server;
   #reservations = new Map();
   #watches = new Set();
@@ -20,24 +22,34 @@ export class ReservationServer {
       this.#watches.add(call);
       call.whenAborted(() => this.#watches.delete(call));
     }
-    if (!waiter) return this.#server.ask(call);
+    if (!waiter) return this.#ask(call);
     return kind === "unwatch" ? this.#cancel(call, waiter) : this.#acquire(call, waiter);
+  }
+
+  async isTaken(lock) {
+    return (await this.#server.isTaken(lock)) || this.foreign.has(lock);
+  }
+
+  #ask(call) {
+    const isRefused = call.request.kind === "acquire" && this.foreign.has(call.lock);
+    return isRefused ? { kind: "busy" } : this.#server.ask(call);
   }
 
   async #acquire(call, { id, ageMs, reserves }) {
     const since = now() - ageMs;
     const current = this.#reservations.get(call.lock);
     const isBehind = current?.expiresAt > now() && current.id !== id && current.since <= since;
-    if (isBehind && !(await this.#server.isTaken(call.lock))) {
+    if (isBehind && !(await this.isTaken(call.lock))) {
       this.refusals.push({ at: now(), link: call.link });
       return { kind: "busy" };
     }
 
-    const reply = await this.#server.ask(call);
+    const reply = await this.#ask(call);
     if (reply.kind === "granted") {
       if (current?.id === id) this.#reservations.delete(call.lock);
     } else if (reserves && !isBehind) {
       this.#reservations.set(call.lock, { id, since, expiresAt: now() + RESERVATION_TTL });
+      if (this.foreign.has(call.lock)) return { ...reply, isForeign: true };
     }
     return reply;
   }

@@ -32,6 +32,14 @@ export class World {
     this.#server.reservations = new ReservationServer(this.#server);
   }
 
+  /** Takes a lock as a client of another library. Returns the function that releases it, unless it is taken. */
+  async lockAsForeignClient(lock = LOCK) {
+    const { reservations } = this.#server;
+    if (await reservations.isTaken(lock)) return undefined;
+    reservations.foreign.add(lock);
+    return () => reservations.foreign.delete(lock);
+  }
+
   get reservationRefusals() {
     return this.#server.reservations.refusals;
   }

@@ -15,7 +15,7 @@
 
 use core::{slice, time::Duration};
 
-use tenure_core::{Nonce, Reply, RequestKind, Seniority};
+use tenure_core::{Nonce, Refusal, Reply, RequestKind, Seniority};
 
 use super::{
     batches,
@@ -84,6 +84,19 @@ pub fn start<'a>(
             single(Lease::start([ACQUIRE_UNLESS_RESERVED, RENEW, RELEASE], lock, request, timeout))
         }
         (_, None) => single(lease::start(lock, request, timeout)),
+    }
+}
+
+/// Returns the cause of a waiter's `reply`, if that is [`Reply::Busy`].
+///
+/// A reply without a holder shows that the lock was free when the statement began. The waiter may also
+/// have lost a race for it, but its next poll then finds the winner.
+#[must_use]
+pub const fn refusal(reply: Reply) -> Refusal {
+    if let Reply::Busy { retry_after: None, holder: None } = reply {
+        Refusal::Reserved
+    } else {
+        Refusal::Held
     }
 }
 

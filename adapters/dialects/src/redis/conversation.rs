@@ -17,17 +17,19 @@ pub fn start(
     lock: &[u8],
     request: RequestKind,
 ) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
-    start_command(command(layout, lock, request), request)
+    start_command(command(layout, lock, request), request, Reply::Released)
 }
 
-/// Starts the conversation for the [`command`] of `request`.
-pub(super) fn start_command(
+/// Starts the conversation for the [`command`] of `request`. If that needs none, its reply is
+/// `unsent`.
+pub(super) fn start_command<A: Ask>(
     command: Result<Option<Command<'_>>, DialectError>,
-    request: RequestKind,
-) -> (Conversation<'_, RequestKind>, Step<'_, Reply>) {
+    request: A,
+    unsent: A::Reply,
+) -> (Conversation<'_, A>, Step<'_, A::Reply>) {
     match command {
         Ok(Some(command)) => Conversation::run(command, request),
-        Ok(None) => Conversation::finished(Ok(Reply::Released), request),
+        Ok(None) => Conversation::finished(Ok(unsent), request),
         Err(error) => Conversation::finished(Err(error), request),
     }
 }
@@ -268,7 +270,7 @@ pub(super) fn fields(text: &[u8]) -> (&str, Option<&[u8]>, Option<&[u8]>) {
     (keyword(Some(verdict)), first, second)
 }
 
-fn raw_fields(text: &[u8]) -> (&[u8], Option<&[u8]>, Option<&[u8]>) {
+pub(super) fn raw_fields(text: &[u8]) -> (&[u8], Option<&[u8]>, Option<&[u8]>) {
     let mut words = text.splitn(3, |&byte| byte == b' ');
     (words.next().unwrap_or_default(), words.next(), words.next())
 }

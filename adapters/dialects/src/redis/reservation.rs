@@ -9,16 +9,48 @@
 //! The script derives the reservation's key instead of declaring it, and ignores every error about
 //! that key. If the user may not access it, or its slot is migrating, the acquire therefore still
 //! works, and only the order of the waiters is lost.
+//!
+//! A refusal is `busy MS HOLDER`, as for any acquire. Where that would have no token, `refusal.lua` puts
+//! the [cause](Refusal) in its place: `reserved` if the lock is free, and `foreign` if this waiter has the
+//! reservation and the value is not a list of Tenure's readers.
 
-use tenure_core::{Nonce, Reply, RequestKind, Seniority};
+use tenure_core::{Nonce, Refusal, Reply, RequestKind, Seniority};
 
 use super::{
-    Arg, Command, Conversation, DialectError, Layout, Namespace, Script, Step,
-    conversation::{lock_key, start_command, time_to_live},
+    Answer, Arg, Ask, Command, Conversation, DialectError, Layout, Namespace, Script, Step,
+    conversation::{self, lock_key, raw_fields, time_left, time_to_live},
 };
 
 /// Stands for a cancellation, which is answered like a release. Its nonce is never sent.
 pub(super) const CANCEL: RequestKind = RequestKind::Release { nonce: Nonce::from_bytes([0; 16]) };
+
+/// The request that [`start`] starts.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "a driver builds it to read the replies of a batch")]
+pub struct InTurn(pub RequestKind);
+
+/// The reply, and its cause if it is [`Reply::Busy`].
+pub type Explained = (Reply, Refusal);
+
+impl Ask for InTurn {
+    type Reply = Explained;
+
+    fn read(&self, answer: Answer<'_>) -> Option<Explained> {
+        if let Some(reply) = self.0.read(answer) {
+            return Some((reply, Refusal::Held));
+        }
+
+        let (RequestKind::Acquire { .. }, Answer::Text(text)) = (self.0, answer) else {
+            return None;
+        };
+        let (left, refusal) = match raw_fields(text) {
+            (b"busy", Some(left), Some(b"reserved")) => (left, Refusal::Reserved),
+            (b"busy", Some(left), Some(b"foreign")) => (left, Refusal::Foreign),
+            _ => return None,
+        };
+        Some((Reply::Busy { retry_after: time_left(left)?, holder: None }, refusal))
+    }
+}
 
 /// Starts a waiter's `request`. An `Acquire` tries `lock` and may reserve it, and an `Unwatch`
 /// cancels the waiter's reservation. Any other request is as in [`start`](super::start).
@@ -31,13 +63,17 @@ pub fn start<'a>(
     lock: &'a [u8],
     request: RequestKind,
     seniority: Option<Seniority>,
-) -> (Conversation<'a, RequestKind>, Step<'a, Reply>) {
+) -> (Conversation<'a, InTurn>, Step<'a, Explained>) {
     let (request, seniority) = match (request, seniority) {
-        (RequestKind::Acquire { .. }, Some(seniority)) => (request, seniority),
-        (RequestKind::Unwatch { .. }, Some(seniority)) => (CANCEL, seniority),
-        _ => return super::start(layout, lock, request),
+        (RequestKind::Acquire { .. }, Some(_)) => (request, seniority),
+        (RequestKind::Unwatch { .. }, Some(_)) => (CANCEL, seniority),
+        _ => (request, None),
     };
-    start_command(command(namespace, layout, lock, request, seniority), request)
+    let command = match seniority {
+        Some(seniority) => command(namespace, layout, lock, request, seniority),
+        None => conversation::command(layout, lock, request),
+    };
+    conversation::start_command(command, InTurn(request), (Reply::Released, Refusal::Held))
 }
 
 /// Returns the command for an `Acquire` or for [`CANCEL`].
@@ -76,7 +112,29 @@ fn id(seniority: Seniority) -> Arg<'static> {
 
 #[cfg(test)]
 mod tests {
+    use core::time::Duration;
+
     use super::*;
+
+    #[test]
+    fn the_cause_of_a_refusal_is_read_with_the_true_remaining_time() {
+        let nonce = Nonce::from_bytes([1; 16]);
+        let acquire = RequestKind::Acquire { nonce, term: Duration::from_secs(30), block: false };
+        let read = |request, text: &str| InTurn(request).read(Answer::Text(text.as_bytes()));
+        let busy = |millis: Option<u64>, refusal| {
+            let retry_after = millis.map(Duration::from_millis);
+            Some((Reply::Busy { retry_after, holder: None }, refusal))
+        };
+
+        assert_eq!(read(acquire, "busy 900 -"), busy(Some(900), Refusal::Held));
+        assert_eq!(read(acquire, "busy 900 reserved"), busy(Some(900), Refusal::Reserved));
+        assert_eq!(read(acquire, "busy 900 foreign"), busy(Some(900), Refusal::Foreign));
+        assert_eq!(read(acquire, "busy -1 foreign"), busy(None, Refusal::Foreign));
+        for text in ["busy x foreign", "busy 900 other", "busy 900 foreign 1", "wait 900 foreign"] {
+            assert_eq!(read(acquire, text), None, "{text}");
+        }
+        assert_eq!(read(CANCEL, "busy 900 foreign"), None);
+    }
 
     #[test]
     fn the_highest_seniority_fits_one_argument() {

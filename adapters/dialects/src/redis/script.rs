@@ -13,6 +13,9 @@ macro_rules! script {
     }};
 }
 
+/// Whether [`Script::WAITER`] gives the cause of a refusal. Firmware saves the flash.
+pub(super) const HAS_CAUSES: bool = cfg!(not(target_os = "none"));
+
 /// A Lua script that the server runs atomically.
 ///
 /// Each script makes its decisive write last, so an error reply never leaves a partly created lock.
@@ -62,7 +65,9 @@ impl Script {
     /// tokens if `ARGV[4]` is given. With only a waiter's ID, it cancels that waiter's
     /// [reservation](super::reservation) and wakes the others.
     #[doc(hidden)]
-    pub const WAITER: Self = script!(
+    pub const WAITER: Self = if HAS_CAUSES { Self::WAITER_WITH_CAUSES } else { Self::PLAIN_WAITER };
+
+    const PLAIN_WAITER: Self = script!(
         concat!(
             include_str!("grant.lua"),
             "local function acquire(KEYS, ARGV)\n",
@@ -72,6 +77,19 @@ impl Script {
             include_str!("waiter.lua")
         ),
         "43ac5c851a0e028340e60bfd8855f2c654b06b68"
+    );
+
+    const WAITER_WITH_CAUSES: Self = script!(
+        concat!(
+            include_str!("grant.lua"),
+            "local function acquire(KEYS, ARGV)\n",
+            include_str!("acquire.lua"),
+            "end\n",
+            include_str!("reservation.lua"),
+            include_str!("refusal.lua"),
+            include_str!("waiter.lua")
+        ),
+        "84cccaaddc027b85dc90dc48fc7c0be6600febfd"
     );
 
     /// Acquires and releases a batch of locks, each as its own script would.
@@ -85,9 +103,10 @@ impl Script {
             include_str!("release.lua"),
             "end\n",
             include_str!("reservation.lua"),
+            include_str!("refusal.lua"),
             include_str!("batch.lua")
         ),
-        "41ebaaf5d55eff192c6dc6a0d302679836782d33"
+        "c413ed14a190c06ce8a19d21fc24744694e8a187"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.
@@ -229,7 +248,7 @@ mod tests {
 
     #[test]
     fn every_hash_matches_its_source() {
-        for Script { source, sha1 } in Script::every().chain([Script::PAGE]) {
+        for Script { source, sha1 } in Script::every().chain([Script::PAGE, Script::PLAIN_WAITER]) {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }
     }

@@ -33,7 +33,7 @@ pub(super) struct CallState<H: Host, B: Backend> {
 }
 
 impl<H: Host, B: Backend> CallState<H, B> {
-    pub(super) const fn call(&mut self) -> Call<'_, H, Requests<B>, &Place<H>> {
+    pub(super) fn call(&mut self) -> Call<'_, H, Requests<B>, &Place<H>> {
         Call::new(&mut self.driver, self.config, &self.place)
     }
 }

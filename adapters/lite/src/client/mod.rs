@@ -125,6 +125,9 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
     /// add up to 0.2 s, and with a slow store up to 1.1 s. With zero, this is
     /// [`try_with`](Self::try_with).
     ///
+    /// If only another waiter's reservation has kept it from a free lock, it ends with one try,
+    /// which adds a round trip and at most 1 s.
+    ///
     /// # Errors
     ///
     /// Those of `with`, and [`Error::Busy`].

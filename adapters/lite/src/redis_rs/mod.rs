@@ -148,14 +148,14 @@ impl Server {
         mut connection: impl ConnectionLike,
         request: Request,
     ) -> Result<Reply, BackendError> {
-        let Request { name, kind, seniority, .. } = request;
+        let Request { ref name, kind, seniority, .. } = request;
         let checked = self.layout.get_or_run(self_check::run(&mut connection)).await;
         let layout = checked.map_err(preflight::not_sent)?;
 
         let namespace = self.options.namespace();
         let (mut conversation, mut step) =
             reservation::start(namespace, layout, name.as_bytes(), kind, seniority);
-        let reply = loop {
+        let (reply, refusal) = loop {
             let command = match step {
                 Step::Send(command) => pack(namespace, &command)?,
                 Step::Done(outcome) => break outcome.map_err(convert)?,
@@ -163,6 +163,8 @@ impl Server {
             let received = send(&mut connection, &command).await?;
             step = conversation.next(replies::answer(&received));
         };
+
+        request.explain(refusal);
 
         // The cluster client repeats commands, and a repeated release finds the lease gone (S9).
         if layout == Layout::Cluster && matches!(kind, RequestKind::Release { .. }) {

@@ -71,7 +71,7 @@ impl Backend for Sqlx {
 
 impl Sqlx {
     async fn run(self, request: Request) -> Result<Reply, BackendError> {
-        let Request { name, kind, timeout, seniority, .. } = request;
+        let Request { ref name, kind, timeout, seniority, .. } = request;
         let mut connection = preflight::borrow(timeout, self.checked_connection(timeout)).await?;
 
         let mut buffer = reservation::Buffer::default();
@@ -81,7 +81,10 @@ impl Sqlx {
             let statement = match step {
                 Step::Send(statement) => statement,
                 Step::Done(outcome) => {
-                    return outcome.map_err(|error| BackendError::new(error.failure(), error));
+                    let reply =
+                        outcome.map_err(|error| BackendError::new(error.failure(), error))?;
+                    request.explain(reservation::refusal(reply));
+                    return Ok(reply);
                 }
             };
             step = match connection.query(connection::bind(&statement)).await? {

@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
+use tenure_core::{Refusal, Seniority};
 use tenure_dialects::redis::Script;
 use tenure_lite::{Locks, RedisOptions, Response, Store, Stream, TokioIo};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufWriter, DuplexStream, duplex, split};
@@ -48,6 +49,7 @@ pub(crate) async fn answer(world: World, body: String) -> Response {
     let mut reply = match world.request(kind, [name, name, nonce], ttl).await {
         Some(Verdict::Granted(token)) => json!({ "kind": "granted", "token": token.to_string() }),
         Some(Verdict::Word(word)) => json!({ "kind": word }),
+        Some(Verdict::Busy(_)) => json!({ "kind": "busy" }),
         Some(Verdict::Refused) => return Response::new(403, "Forbidden"),
         None => pending().await,
     };
@@ -119,15 +121,18 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
 
         while let Some(command) = take_command(&mut received) {
             let command = command.replace(Script::RENEW.source, Script::RENEW.sha1);
+            let mut waiter = None;
             let (kind, name, nonce, ttl) = match command.split(' ').collect::<Vec<_>>()[..] {
-                [_, sha, _, name, _, nonce, ttl, ..]
+                [_, sha, _, name, _, nonce, ttl, ref seniority @ ..]
                     if [Script::ACQUIRE.sha1, Script::WAITER.sha1].contains(&sha) =>
                 {
+                    waiter = read_seniority(seniority);
                     (Kind::Acquire, name, nonce, ttl)
                 }
-                // This server keeps no reservations, so there is none to cancel.
-                [_, sha, ..] if sha == Script::WAITER.sha1 => {
-                    replies += &bulk("gone");
+                [_, sha, _, name, _, id] if sha == Script::WAITER.sha1 => {
+                    let id = u64::from_str_radix(id, 16).map_err(io::Error::other)?;
+                    world.state().reservations.retain(|key, it| key != name || it.id != id);
+                    replies += &bulk("released");
                     continue;
                 }
                 [_, sha, _, name, nonce, ttl] if sha == Script::RENEW.sha1 => {
@@ -146,13 +151,22 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
             };
             let ttl = ttl.parse().map_err(io::Error::other)?;
             // On Redis, all locks share one token counter.
-            replies += &match world.request(kind, [name, "", nonce], ttl).await {
+            replies += &match world.request_as(waiter, kind, [name, "", nonce], ttl).await {
                 Some(Verdict::Granted(token)) => bulk(&format!("granted {token}")),
-                Some(Verdict::Word("busy")) => bulk("busy 30000 -"),
+                Some(Verdict::Word("busy") | Verdict::Busy(Refusal::Held)) => bulk("busy 30000 -"),
+                Some(Verdict::Busy(Refusal::Reserved)) => bulk("busy 2000 reserved"),
+                Some(Verdict::Busy(Refusal::Foreign)) => bulk("busy 30000 foreign"),
                 Some(Verdict::Word(word)) => bulk(word),
                 Some(Verdict::Refused) => "-NOPERM 403\r\n".into(),
                 None => pending().await,
             };
         }
     }
+}
+
+/// Reads a waiter's ID, its age and the TTL of its reservation.
+fn read_seniority(words: &[&str]) -> Option<Seniority> {
+    let [id, age_ms, ttl] = words else { return None };
+    let id = u64::from_str_radix(id, 16).ok()?;
+    Some(Seniority { id, age_ms: age_ms.parse().ok()?, reserves: *ttl != "0" })
 }

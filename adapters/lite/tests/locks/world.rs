@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::Seniority;
+use tenure_core::{Refusal, Seniority};
 use tenure_lite::{Host, Instant};
 use tokio::{sync::broadcast, time};
 
@@ -17,6 +17,9 @@ pub(crate) const GRACE: u64 = 3_000;
 pub(crate) const ATTEMPT: u64 = 5_000;
 /// The TTL without the drift, the store's resolution and the host's margin.
 pub(crate) const USABLE: u64 = TTL - 30 - 1 - 20;
+
+/// The value that a client of another library gives its lock.
+const FOREIGN: &str = "foreign";
 
 pub(crate) const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -48,6 +51,8 @@ pub(crate) enum Verdict {
     Granted(u64),
     /// One of `busy`, `renewed`, `released` and `gone`.
     Word(&'static str),
+    /// A waiter's acquire was refused for this cause.
+    Busy(Refusal),
     Refused,
 }
 
@@ -70,6 +75,8 @@ pub(crate) struct State {
     pub(crate) counters: HashMap<String, u64>,
     /// The faults to inject. Each applies once, to the next request of its kind.
     pub(crate) faults: Vec<(Kind, Fault)>,
+    /// The fault of every acquire that ignores reservations.
+    pub(crate) fault_of_tries: Option<Fault>,
     /// Whether the link is cut, so that every request is lost.
     pub(crate) is_cut: bool,
     /// Whether a stream takes any command at once.
@@ -141,6 +148,18 @@ impl World {
         self.state().locks.get(name).filter(|holder| now < holder.until).map(|holder| holder.token)
     }
 
+    /// Leaves the reservation of a long waiter that has just died.
+    pub(crate) fn reserve_for_a_dead_waiter(&self, name: &str) {
+        let until = self.millis() + Seniority::TTL.as_millis() as u64;
+        self.state().reservations.insert(name.into(), Reservation { id: 1, since: 0, until });
+    }
+
+    /// Holds a lock for `millis` without a token, and wakes nobody afterwards.
+    pub(crate) fn lock_as_foreign_client(&self, name: &str, millis: u64) {
+        let holder = Holder { nonce: FOREIGN.into(), token: 0, until: self.millis() + millis };
+        self.state().locks.insert(name.into(), holder);
+    }
+
     /// Carries a request to the store and its reply back, in 10 ms each. Returns `None` if either
     /// is lost. `names` has the lock's name, the name of its token counter, and the nonce.
     pub(crate) async fn request(&self, kind: Kind, names: [&str; 3], ttl: u64) -> Option<Verdict> {
@@ -155,13 +174,18 @@ impl World {
         [name, counter, nonce]: [&str; 3],
         ttl: u64,
     ) -> Option<Verdict> {
-        let fault = self.take_fault(kind);
+        let is_try = kind == Kind::Acquire && waiter.is_none();
+        let fault_of_try = self.state().fault_of_tries.filter(|_| is_try);
+        let fault = self.take_fault(kind).or(fault_of_try);
         sleep(if let Some(Fault::DelayRequest(delay)) = fault { delay } else { 10 }).await;
         let verdict = match fault {
             Some(Fault::LoseRequest) => return None,
             Some(Fault::Refuse) => Verdict::Refused,
             _ if waiter.is_some_and(|waiter| self.must_yield(name, waiter)) => {
-                Verdict::Word("busy")
+                Verdict::Busy(Refusal::Reserved)
+            }
+            _ if waiter.is_some_and(|waiter| self.is_next_after_foreign(name, waiter)) => {
+                Verdict::Busy(Refusal::Foreign)
             }
             _ => self.execute(kind, [name, counter, nonce], ttl),
         };
@@ -201,6 +225,15 @@ impl World {
             reservations.insert(name.into(), Reservation { id: waiter.id, since, until });
         }
         false
+    }
+
+    /// Returns whether `waiter` has the reservation, and the holder is foreign.
+    fn is_next_after_foreign(&self, name: &str, waiter: Seniority) -> bool {
+        let is_held = self.holder(name).is_some();
+        let state = self.state();
+        is_held
+            && state.locks.get(name).is_some_and(|holder| holder.nonce == FOREIGN)
+            && state.reservations.get(name).is_some_and(|reservation| reservation.id == waiter.id)
     }
 
     fn execute(&self, kind: Kind, [name, counter, nonce]: [&str; 3], ttl: u64) -> Verdict {

@@ -4,7 +4,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{
-    Leader, PermitRequest, ReadToken, Reply, RequestKind, Role, StaleToken, Token, Waiting,
+    Leader, PermitRequest, ReadToken, Refusal, Reply, RequestKind, Role, StaleToken, Token, Waiting,
 };
 use tenure_dialects::{
     postgres::{
@@ -16,7 +16,7 @@ use tenure_dialects::{
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
 use tenure_store::{
-    BreakOutcome, Call, LeaderRecord, LockName, PermitFuture, Permits, Profile, Renewals,
+    Answer, BreakOutcome, Call, LeaderRecord, LockName, PermitFuture, Permits, Profile, Renewals,
     StoreError, Unanswered,
 };
 use tenure_support::{
@@ -139,11 +139,15 @@ impl LeaseBackend for Backend {
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let Some(seniority) = reservations::long_waiter(&call) else {
-            return self.send(call).await;
+            return self.execute_as(Waiter::Writer, call).await;
         };
         let key = (Key::of(call.lock.as_bytes()), Waiter::Writer);
-        Box::pin(reservations::execute(self, &self.connector().waiters, &key, call, seniority))
-            .await
+        let execute = reservations::execute(self, &self.connector().waiters, &key, call, seniority);
+        Ok(Box::pin(execute).await?.reply)
+    }
+
+    fn refusal(&self, reply: Reply) -> Refusal {
+        reservation::refusal(reply)
     }
 
     async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
@@ -177,8 +181,8 @@ impl Reservable for Backend {
         self.scheduler.connection().current().is_some_and(|open| open.is_listening())
     }
 
-    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        self.execute_as(Waiter::Writer, call).await
+    async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        Ok(self.execute_as(Waiter::Writer, call).await?.into())
     }
 
     async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {

@@ -2,9 +2,12 @@
 //!
 //! A waiter's `Seniority` says how long it has waited, and whether it asks for a reservation.
 
+use std::time::Duration;
+
 use tenure_asking::reservations::follows_the_rules;
-use tenure_core::{Reply, Seniority};
+use tenure_core::{Refusal, Reply, Seniority};
 use tenure_servers::redis_cluster;
+use tenure_store::{Call, Store as _};
 
 use crate::{asking::*, support::Server};
 
@@ -60,5 +63,29 @@ async fn a_user_who_may_not_subscribe_or_use_the_key_waits_without_a_reservation
             granted(3, 2),
             "{rule}"
         );
+    }
+}
+
+/// Only that waiter polls often (L24).
+#[tokio::test]
+async fn only_a_waiter_that_has_the_reservation_is_told_of_a_foreign_holder() {
+    let cannot_reserve = "resetkeys ~lock:* ~__tenure:1:token";
+    for (rule, expected) in [("on", Refusal::Foreign), (cannot_reserve, Refusal::Held)] {
+        let server = Server::start(&[]);
+        let url = url_with_documented_acl(&server).await;
+        run(&server, &format!("ACL SETUSER app {rule}")).await;
+        run(&server, "SET lock:job redis-py PX 3600000").await;
+
+        let store = connect(url).await;
+        let lock = &name("lock:job");
+        let seniority = Seniority { id: 1, age_ms: 900, reserves: true };
+        let notices = &ignore_notices().with_seniority(Some(seniority));
+        send_with_notices(&store, lock, watch(1), notices).await;
+
+        let call = Call { lock, request: acquire(1), time_left: None, notices };
+        let answer = store.execute(call).await.unwrap();
+        assert_eq!(answer.refusal, expected, "{rule}");
+        let Reply::Busy { retry_after, holder: None } = answer.reply else { panic!("{answer:?}") };
+        assert!(retry_after > Some(Duration::from_secs(3_000)), "{retry_after:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt, future::ready, sync::Arc, time::Duration};
 
-use tenure_core::{Detached, Nonce, Reply, RequestKind, Token};
+use tenure_core::{Detached, Nonce, Refusal, Reply, RequestKind, Token};
 // The three SQL dialects export the same type.
 use tenure_dialects::mysql::lease::Observation;
 use tenure_dialects::{
@@ -10,9 +10,9 @@ use tenure_dialects::{
     sql::{Key, NAME_MAX},
 };
 use tenure_store::{
-    Admin, AdminFuture, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo, Inspecting,
-    Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits, Profile, Pruner, Renewals,
-    Sharing, Store, StoreError, TicketScope, Tickets,
+    Admin, AdminFuture, Answer, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo,
+    Inspecting, Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits, Profile, Pruner,
+    Renewals, Sharing, Store, StoreError, TicketScope, Tickets,
 };
 
 use super::{
@@ -30,6 +30,12 @@ pub trait LeaseBackend: Tables {
 
     /// Executes a state machine's request. Watches, batching and admission control belong here.
     fn execute(&self, call: Call<'_>) -> impl Future<Output = Result<Reply, StoreError>> + Send;
+
+    /// Returns the cause of a refusal by [`execute`](Self::execute), if the store has reservations.
+    #[doc(hidden)]
+    fn refusal(&self, _: Reply) -> Refusal {
+        Refusal::Held
+    }
 
     /// Executes a reader's request. It is called only if the store's guarantees have a shared mode.
     fn execute_shared(
@@ -137,7 +143,10 @@ impl<B: LeaseBackend> Store for LeaseStore<B> {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move { self.backend().execute(call).await.map(Into::into) })
+        Box::pin(async move {
+            let reply = self.backend().execute(call).await?;
+            Ok(Answer::explained(reply, self.backend().refusal(reply)))
+        })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {

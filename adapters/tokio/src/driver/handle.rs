@@ -34,6 +34,8 @@ pub(crate) struct Driver {
 pub(crate) enum Purpose {
     /// A caller's lock. In a store's queue, it is coordinated with the process's other waiters.
     Lock(Mode),
+    /// The single try with which a wait for a caller's lock ends (L23).
+    LastTry(Mode),
     /// The attempt of a local queue, which has no caller yet.
     Attempt(Outcomes),
     /// A part of a composed lock, whose caller has already passed the local queue.
@@ -72,6 +74,10 @@ impl Driver {
         let mut engine = Engine::new(Arc::clone(context), entropy, wait, value);
         match purpose {
             Purpose::Lock(mode) => engine.queue_locally(mode, wait),
+            Purpose::LastTry(mode) => {
+                engine.queue_locally(mode, wait);
+                engine.make_last_try();
+            }
             Purpose::Attempt(outcomes) => engine.serve_queue(outcomes),
             Purpose::Part | Purpose::Campaign(_) => {}
         }
@@ -127,6 +133,11 @@ impl Driver {
         let token = outcome.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))?;
         self.task().hand_to_scheduler();
         Ok(token)
+    }
+
+    /// Returns whether the wait, which has ended as busy, is followed by a last try.
+    pub(crate) fn needs_last_try(&self) -> bool {
+        self.view.with_engine(|engine| engine.needs_last_try()).unwrap_or(false)
     }
 
     pub(crate) const fn view(&self) -> &LeaseView {

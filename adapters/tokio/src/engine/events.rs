@@ -49,7 +49,11 @@ impl Engine {
                     return;
                 }
             }
-            Event::Denied { reason } => self.history.get_or_insert_default().denial = Some(reason),
+            Event::Denied { reason } => {
+                let history = self.history.get_or_insert_default();
+                history.denial = Some(reason);
+                history.fast_poller = None;
+            }
             Event::TokenWentBack { seen, got } => {
                 let history = self.history.get_or_insert_default();
                 history.token_went_back.get_or_insert(TokenWentBack { seen, got });

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use tenure_core::{DenyReason, Instant, Nonce, Token};
+use tenure_core::{DenyReason, FastPoller, Instant, Nonce, Refusal, Refusals, Token};
 use tenure_store::StoreError;
 
 use crate::{
@@ -22,6 +22,10 @@ pub(super) struct History {
     /// Whether the store itself has refused this acquire. It is also set for a queued writer that
     /// must take the turnstile as if it had been refused.
     pub(super) was_refused: bool,
+    /// The causes of the refusals. Those of a local queue's attempt are reported to the queue.
+    pub(super) refusals: Refusals,
+    /// Set while the wait polls often, because the holder is foreign.
+    pub(super) fast_poller: Option<FastPoller<'static>>,
     /// The outcomes of all requests of this process for the lock. For an acquire that does not
     /// queue, this is set at its first refusal or failure.
     pub(super) outcomes: Option<Outcomes>,
@@ -60,6 +64,11 @@ pub(crate) enum Report {
         after: Duration,
     },
     Refused(Contended),
+    /// The cause of a refusal by one server, whose request was `sent` then.
+    Cause {
+        sent: Epoch,
+        refusal: Refusal,
+    },
     /// A request failed. For a quorum, `is_down` is true only if no majority is left.
     Failed {
         error: StoreError,

@@ -14,6 +14,7 @@ mod obstacles;
 mod publisher;
 mod queries;
 mod queueing;
+mod refusals;
 mod step;
 mod telemetry;
 

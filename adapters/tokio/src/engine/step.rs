@@ -205,6 +205,7 @@ impl Engine {
                 }
 
                 self.share_reply(now, entry, &response);
+                self.note_refusal(entry, &response);
                 self.note_contention(&entry.request, contended);
                 telemetry::replied(&self.context.name, entry.request.name(), &response);
             }

@@ -64,6 +64,7 @@ struct Reply {
     has_ended: bool,
     was_contended: bool,
     needs_turnstile: bool,
+    needs_last_try: bool,
     waker: Option<Waker>,
 }
 
@@ -115,6 +116,11 @@ impl Call {
     pub(super) async fn granted(&self) -> Decision {
         let decision = self.wait_for(|reply| reply.decision.take()).await;
         decision.unwrap_or_else(|| Err(AcquireError::Failed(thread::forked())))
+    }
+
+    /// Returns whether the wait, which has ended as busy, is followed by a last try.
+    pub(super) fn needs_last_try(&self) -> bool {
+        locked(&self.caller.reply).needs_last_try
     }
 
     /// Waits until `find` finds something in the reply. Returns `None` in a forked child.
@@ -170,6 +176,13 @@ impl Caller {
     pub(super) fn fail(&self, error: AcquireError) {
         if let Some(reply) = self.pending_reply() {
             decide(reply, Err(error));
+        }
+    }
+
+    /// Tells the caller to make a last try once its wait has failed.
+    pub(super) fn allow_last_try(&self) {
+        if let Some(mut reply) = self.pending_reply() {
+            reply.needs_last_try = true;
         }
     }
 

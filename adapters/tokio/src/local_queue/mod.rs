@@ -6,6 +6,7 @@
 
 mod attempt;
 mod caller;
+mod last_tries;
 mod pause;
 mod probe;
 mod queue;
@@ -27,7 +28,13 @@ use crate::{
 };
 
 /// A caller's acquire of one lock. It is cancel-safe.
-pub(crate) enum Acquire {
+pub(crate) struct Acquire {
+    lock: Arc<LockContext>,
+    mode: Mode,
+    route: Route,
+}
+
+enum Route {
     Queued(Call),
     /// It has an attempt of its own.
     Direct(Driver),
@@ -43,27 +50,38 @@ impl Acquire {
         wait: Wait,
         needs_more: bool,
     ) -> Result<Self, AcquireError> {
-        if mode.uses_local_queue(lock) && lock.can_wait(wait) {
+        let route = if mode.uses_local_queue(lock) && lock.can_wait(wait) {
             let mailbox = task::mailbox().map_err(AcquireError::Failed)?;
-            return Ok(Self::Queued(Call::join(mailbox, lock, mode, wait, needs_more)));
-        }
-
-        Driver::start(lock, wait, Purpose::Lock(mode)).map(Self::Direct)
+            Route::Queued(Call::join(mailbox, lock, mode, wait, needs_more))
+        } else {
+            Route::Direct(Driver::start(lock, wait, Purpose::Lock(mode))?)
+        };
+        Ok(Self { lock: Arc::clone(lock), mode, route })
     }
 
     /// Waits until the acquire is decided, or until a writer should take the turnstile so that
     /// readers cannot starve it (L10).
     pub(crate) async fn answered(&self) {
-        match self {
-            Self::Queued(call) => call.answered().await,
-            Self::Direct(driver) => driver.answered().await,
+        match &self.route {
+            Route::Queued(call) => call.answered().await,
+            Route::Direct(driver) => driver.answered().await,
         }
     }
 
+    /// Waits until the acquire is decided. If only a reservation has kept it from the lock, it ends
+    /// with a last try (L23).
     pub(crate) async fn granted(self) -> Result<(Driver, Token), AcquireError> {
-        match self {
-            Self::Queued(call) => call.granted().await,
-            Self::Direct(driver) => driver.granted().await.map(|token| (driver, token)),
+        match self.route {
+            Route::Queued(call) => match call.granted().await {
+                Err(AcquireError::Busy(_)) if call.needs_last_try() => {}
+                decision => return decision,
+            },
+            Route::Direct(driver) => match driver.granted().await {
+                Err(AcquireError::Busy(_)) if driver.needs_last_try() => {}
+                decision => return decision.map(|token| (driver, token)),
+            },
         }
+
+        Driver::acquire(&self.lock, Wait::Once, Purpose::LastTry(self.mode)).await
     }
 }

@@ -3,7 +3,8 @@
 use std::{sync::Arc, task::Poll};
 
 use tenure_core::{
-    Basis, DetachError, Detached, Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token,
+    Basis, DetachError, Detached, Event, Held, Input, Instant, Lease, LossReason, OpId, TimeLimit,
+    Token,
 };
 
 use crate::store_call::{Request, Response};
@@ -34,6 +35,11 @@ pub(crate) trait Machine: Send {
     /// See [`tenure_core::Lease::detach`]. Callers refuse the other machines first.
     fn detach(&mut self, _now: Instant) -> Poll<Result<Detached, DetachError>> {
         Poll::Ready(Err(DetachError::NotHeld))
+    }
+
+    /// Returns the lease of a lock on one server, to adjust its wait.
+    fn lease(&mut self) -> Option<&mut Lease> {
+        None
     }
 
     /// Returns the time limit, if the machine has one.

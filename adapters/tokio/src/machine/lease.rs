@@ -39,6 +39,10 @@ impl Machine for Lease {
         Self::detach(self, now)
     }
 
+    fn lease(&mut self) -> Option<&mut Lease> {
+        Some(self)
+    }
+
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {
         loss_after_tick(self.clone(), now)
     }

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use tenure_core::{Event, Held, Input, Instant, LossReason, OpId, TimeLimit, Token};
+use tenure_core::{Event, Held, Input, Instant, Lease, LossReason, OpId, TimeLimit, Token};
 
 use super::interface::{Machine, Output};
 use crate::store_call::Response;
@@ -84,6 +84,10 @@ impl Machine for TimeLimited {
 
     fn release_found_gone(&self) -> bool {
         self.inner.release_found_gone()
+    }
+
+    fn lease(&mut self) -> Option<&mut Lease> {
+        self.inner.lease()
     }
 
     fn pending_loss(&self, now: Instant) -> Option<LossReason> {

@@ -13,6 +13,7 @@ mod election;
 mod errors;
 mod holding;
 mod holdings;
+mod last_try;
 mod local_queue;
 mod many_members;
 mod memory_use;

@@ -19,6 +19,7 @@ import type { Answer, Command, Connection, Location, Timeout, Transport } from "
 type Operation =
   | `redis_admin_${"status" | "record" | "break"}`
   | "redis_lock"
+  | "redis_reserve"
   | "redis_reader"
   | "redis_permit"
   | "redis_taken"

@@ -1,6 +1,7 @@
 import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Permits, Sharing, Store } from "../../store.js";
+import { setPace } from "../fast-pollers.js";
 import { type PermitBackend, openPermit } from "../permit.js";
 import { type Reservable, acquireInTurn } from "../reservations.js";
 import { Courtesy } from "./courtesy.js";
@@ -55,6 +56,12 @@ function race(server: RedisServer): Store["ask"] {
     payload: (lock) => server.lockKey(lock),
     send: (call, request, seniority) =>
       server.run("redis_lock", { name: call.lock, request, seniority }, call, { checked: request.kind === "acquire" }),
+    async reserve(call, seniority, wait) {
+      const question = { name: call.lock, request: call.request, seniority };
+      const { reply, isForeign } = await server.run("redis_reserve", question, call, { checked: true });
+      setPace(wait, isForeign);
+      return reply;
+    },
   };
 
   return (call) => {

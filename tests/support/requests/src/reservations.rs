@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tenure_core::{Input, Reply, RequestKind, Seniority};
-use tenure_store::{LockName, Notices, Store};
+use tenure_core::{Input, Refusal, Reply, RequestKind, Seniority};
+use tenure_store::{Answer, Call, LockName, Notices, Store};
 use tokio::{
     sync::mpsc::UnboundedReceiver,
     time::{Instant, sleep},
 };
 
-use self::Step::{Busy, Expire, Granted, Leave, NotListed, Release, WakeUpAfter};
+use self::Step::{Busy, Expire, Granted, Leave, NotListed, Release, Reserved, WakeUpAfter};
 use crate::{TTL, acquire, execute_with_notices, in_time, name, nonce, notices, release};
 
 /// A caller that tries once and does not wait.
@@ -34,8 +34,10 @@ const AGES_MS: [Option<u32>; 5] = [None, Some(0), Some(60_000), Some(120_000), S
 enum Step {
     /// The caller's acquire is granted.
     Granted(usize),
-    /// The caller's acquire is refused.
+    /// The caller's acquire is refused, because the lock is held.
     Busy(usize),
+    /// The caller's acquire is refused, and it is told that the lock is free but reserved (L23).
+    Reserved(usize),
     /// The caller releases the lock.
     Release(usize),
     /// The caller stops waiting.
@@ -52,15 +54,15 @@ enum Step {
 /// refused, so `OLD` has the reservation.
 #[rustfmt::skip]
 const CASES: &[(&str, &[Step])] = &[
-    ("reserved", &[Release(TRY), Busy(NEW), NotListed, Granted(OLD)]),
+    ("reserved", &[Release(TRY), Reserved(NEW), NotListed, Granted(OLD)]),
     ("a grant clears it", &[Release(TRY), Granted(OLD), Release(OLD), Granted(NEW)]),
     ("a try ignores it", &[Release(TRY), Granted(TRY), Busy(OLD)]),
-    ("an older waiter replaces it", &[Busy(OLDER), Busy(OLD), Release(TRY), Busy(OLD), Granted(OLDER)]),
+    ("an older waiter replaces it", &[Busy(OLDER), Busy(OLD), Release(TRY), Reserved(OLD), Granted(OLDER)]),
     ("an older waiter goes first", &[Release(TRY), Granted(OLDER), Busy(OLD)]),
-    ("the next one reserves", &[Busy(OLDER), Release(TRY), Granted(OLDER), Busy(OLD), Release(OLDER), Busy(NEW)]),
+    ("the next one reserves", &[Busy(OLDER), Release(TRY), Granted(OLDER), Busy(OLD), Release(OLDER), Reserved(NEW)]),
     ("a cancellation clears it", &[WakeUpAfter(NEW, OLD), Busy(NEW), Release(TRY), Granted(NEW)]),
-    ("only its waiter cancels it", &[Busy(OLDER), Leave(OLD), Release(TRY), Busy(NEW)]),
-    ("it can follow a cancelled one", &[Busy(OLDER), Leave(OLDER), Busy(OLD), Release(TRY), Busy(NEW)]),
+    ("only its waiter cancels it", &[Busy(OLDER), Leave(OLD), Release(TRY), Reserved(NEW)]),
+    ("it can follow a cancelled one", &[Busy(OLDER), Leave(OLDER), Busy(OLD), Release(TRY), Reserved(NEW)]),
     ("none without a watch", &[Busy(UNWOKEN), Release(TRY), Granted(OLD)]),
     ("a long waiter repeats its acquire", &[Release(TRY), Granted(OLD), Busy(OLDER), Granted(OLD)]),
     ("a newcomer repeats its acquire", &[Leave(OLD), Release(TRY), Granted(NEW), Busy(OLDER), Granted(NEW)]),
@@ -118,7 +120,10 @@ async fn run_case<S: Store>(
     for &step in [Granted(TRY), Busy(OLD)].iter().chain(steps) {
         let has_happened = match step {
             Granted(index) => callers[index].is_granted(lock, others).await,
-            Busy(index) => !callers[index].is_granted(lock, others).await,
+            Busy(index) => callers[index].refusal(lock, others).await == Some(Refusal::Held),
+            Reserved(index) => {
+                callers[index].refusal(lock, others).await == Some(Refusal::Reserved)
+            }
             Release(index) => {
                 callers[index].execute(lock, release(callers[index].number)).await
                     == Reply::Released
@@ -169,13 +174,25 @@ impl<'s, S: Store> Caller<'s, S> {
             == Reply::Released
     }
 
-    /// Acquires `lock` right after this many `others`, and returns whether it was granted.
     async fn is_granted(&self, lock: &LockName, others: usize) -> bool {
+        matches!(self.acquire(lock, others).await.reply, Reply::Granted { .. })
+    }
+
+    /// Acquires `lock`, and returns the cause if it was refused.
+    async fn refusal(&self, lock: &LockName, others: usize) -> Option<Refusal> {
+        let Answer { reply, refusal, .. } = self.acquire(lock, others).await;
+        matches!(reply, Reply::Busy { .. }).then_some(refusal)
+    }
+
+    /// Acquires `lock` right after this many `others`.
+    async fn acquire(&self, lock: &LockName, others: usize) -> Answer {
         let others = (0..others).map(async |other| {
             crate::execute(self.store, &name(&format!("lock:{other}")), acquire(0)).await.unwrap()
         });
-        let (_, reply) =
-            tokio::join!(biased; join_all(others), self.execute(lock, acquire(self.number)));
-        matches!(reply, Reply::Granted { .. })
+        let request = acquire(self.number);
+        let call = Call { lock, request, time_left: Some(TTL), notices: &self.notices };
+        let own = in_time(async { self.store.execute(call).await });
+        let (_, answer) = tokio::join!(biased; join_all(others), own);
+        answer.unwrap()
     }
 }

@@ -2,7 +2,7 @@
 
 use core::{fmt, time::Duration};
 
-use tenure_core::{Input, Instant, OpId, Reply, RequestKind, Seniority};
+use tenure_core::{Input, Instant, OpId, Refusal, Reply, RequestKind, Seniority};
 
 use super::{
     action::{Action, Outcome},
@@ -15,7 +15,12 @@ use super::{
     setup::Setup as _,
     wake_ups::WakeUps,
 };
-use crate::redis::{Answer, Ask as _, Layout, conversation::command, reservation};
+use crate::redis::{
+    Answer, Ask as _, Layout,
+    conversation::command,
+    reservation::{self, InTurn},
+    script::HAS_CAUSES,
+};
 
 /// The part of the buffer through which replies are read. The request's name is at the other end.
 const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
@@ -45,6 +50,8 @@ pub struct Connection<T> {
     seniority: Option<Seniority>,
     salt: Salt,
     reply: Option<Reply>,
+    /// The cause of the last `Busy`, until it is taken.
+    pub(super) refusal: Option<Refusal>,
     /// Whether a renewal has been sent on this socket.
     has_renewed: bool,
 }
@@ -61,6 +68,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             seniority: None,
             salt: Salt::Off,
             reply: None,
+            refusal: None,
             has_renewed: false,
         }
     }
@@ -135,7 +143,8 @@ impl<T: AsRef<[u8]>> Connection<T> {
             let space = self.buffer.split_at_mut(REPLY_SPACE).0;
             let push = self.session.received(bytes, space, |text, is_whole| {
                 let request = if is_whole { self.request } else { None };
-                self.reply = request.and_then(|(_, kind)| kind.read(Answer::Text(text)));
+                self.reply =
+                    request.and_then(|(_, kind)| read_reply(kind, text, &mut self.refusal));
                 self.reply.is_some()
             });
             let [byte, rest @ ..] = push else { return };
@@ -357,6 +366,19 @@ impl<T: AsRef<[u8]>> Connection<T> {
         };
         self.session.write(command.as_mut().ok().and_then(Option::as_mut), space)
     }
+}
+
+/// Parses the reply to `kind`, and puts the cause of a `Busy` into `refusal`.
+fn read_reply(kind: RequestKind, text: &[u8], refusal: &mut Option<Refusal>) -> Option<Reply> {
+    if !HAS_CAUSES {
+        return kind.read(Answer::Text(text));
+    }
+
+    let (reply, cause) = InTurn(kind).read(Answer::Text(text))?;
+    if let Reply::Busy { .. } = reply {
+        *refusal = Some(cause);
+    }
+    Some(reply)
 }
 
 #[inline(never)] // A command needs a lot of stack.

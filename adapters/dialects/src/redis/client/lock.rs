@@ -2,7 +2,8 @@ use core::{fmt, mem::MaybeUninit};
 
 use tenure_core::{
     Assurance, Basis, DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig,
-    LeaseConfigBuilder, LossReason, Output, Reply, RequestKind, Reserver, Token, Wait, Waiting,
+    LeaseConfigBuilder, LossReason, Output, Refusal, Reply, RequestKind, Reserver, Token, Wait,
+    Waiting,
 };
 
 use super::{
@@ -243,6 +244,18 @@ impl<T: AsRef<[u8]>> Lock<T> {
     #[doc(hidden)]
     pub fn remember(&mut self, token: Token) {
         self.lease.remember(token);
+    }
+
+    /// Returns the cause of the last refusal, once. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub const fn take_refusal(&mut self) -> Option<Refusal> {
+        self.connection.refusal.take()
+    }
+
+    /// Returns the lease, to adjust its wait. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub const fn lease(&mut self) -> &mut Lease {
+        &mut self.lease
     }
 
     /// See [`Connection::connected`].

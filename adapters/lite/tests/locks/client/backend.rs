@@ -48,7 +48,7 @@ impl Backend for Simulated {
 async fn answer(world: World, delay: u64, request: Request) -> Result<Reply, BackendError> {
     sleep(delay).await;
 
-    let Request { name, kind, seniority, .. } = request;
+    let Request { ref name, kind, seniority, .. } = request;
     let nonce = kind.nonce();
     let (kind, term, waiter) = match (kind, seniority) {
         (RequestKind::Acquire { term, .. }, _) => (Kind::Acquire, term, seniority),
@@ -62,14 +62,18 @@ async fn answer(world: World, delay: u64, request: Request) -> Result<Reply, Bac
     };
 
     // Each lock has a token counter of its own name.
-    let names = [&*name, &*name, &nonce.to_string()];
+    let names = [&**name, &**name, &nonce.to_string()];
     Ok(match world.request_as(waiter, kind, names, term.as_millis() as u64).await {
         Some(Verdict::Granted(token)) => {
             let token = Token::new(token).ok_or_else(|| BackendError::unknown("no token"))?;
             Reply::Granted { nonce, token, promise: Promise::Term(term) }
         }
         Some(Verdict::Word("busy")) => {
-            Reply::Busy { retry_after: None, holder: world.holder(&name).and_then(Token::new) }
+            Reply::Busy { retry_after: None, holder: world.holder(name).and_then(Token::new) }
+        }
+        Some(Verdict::Busy(refusal)) => {
+            request.explain(refusal);
+            Reply::Busy { retry_after: None, holder: None }
         }
         Some(Verdict::Word("renewed")) => Reply::Renewed { term },
         Some(Verdict::Word("released")) => Reply::Released,

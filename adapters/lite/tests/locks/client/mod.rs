@@ -12,6 +12,7 @@ mod on_any_server;
 mod outcomes;
 mod queue;
 mod redis_rs;
+mod refusals;
 mod shutdown;
 mod simulation;
 mod sqlx;

@@ -5,7 +5,11 @@ use std::{future::pending, sync::Mutex, time::Duration};
 use futures_util::future::join_all;
 use tenure::AcquireError;
 use tenure_lite::{Backend, Client, Error, Tokio};
-use tokio::{select, sync::Notify, time::timeout};
+use tokio::{
+    select,
+    sync::Notify,
+    time::{Instant, timeout},
+};
 
 use crate::{
     eventually,
@@ -102,6 +106,31 @@ pub(super) async fn a_long_waiter_reserves_until_it_leaves(
         eventually(|| !is_reserved()).await;
     });
     call.await.unwrap();
+}
+
+/// `outlive` makes the lock's reservation last for an hour and belong to nobody, as if its waiter had
+/// died. It returns whether there was one.
+pub(super) async fn a_dead_waiter_does_not_make_a_free_lock_busy(
+    [holder, waiter]: &[Client<Tokio, impl Backend + Clone>; 2],
+    outlive: impl Fn() -> bool,
+) {
+    let call = holder.with("abandoned", async |_| {
+        select! {
+            result = waiter.with("abandoned", async |_| ()) => panic!("{result:?}"),
+            () = eventually(&outlive) => {}
+        }
+    });
+    call.await.unwrap();
+
+    // A slow machine may have no reply in time, but the lock is never busy.
+    for _ in 0..20 {
+        let started = Instant::now();
+        match holder.with_timeout("abandoned", ms(500), async |_| started.elapsed()).await {
+            Ok(waited) => return assert!(waited >= ms(490), "the reservation was ignored"),
+            Err(error) => assert_ne!(error, Error::Busy),
+        }
+    }
+    panic!("the store never replied in time");
 }
 
 /// `expiry` reads the time at which the lock `renewed` expires, and `remove` breaks that lock.

@@ -40,6 +40,11 @@ async fn a_connection_and_a_pool_share_locks() {
 
     let is_reserved = || cli(&server, &["KEYS", "__tenure:1:next*"]).unwrap().contains("reserved");
     on_any_server::a_long_waiter_reserves_until_it_leaves(&clients, is_reserved).await;
+    let outlive = || {
+        let dead_waiter = ["SET", "__tenure:1:next:abandoned", "1 7200000", "PX", "3600000", "XX"];
+        cli(&server, &dead_waiter).unwrap().contains("OK")
+    };
+    on_any_server::a_dead_waiter_does_not_make_a_free_lock_busy(&clients, outlive).await;
     on_any_server::callers_take_turns(&clients).await;
     on_any_server::dropped_calls_leave_no_lock(&clients).await;
     excludes_the_full_client(&clients[1], &url).await;

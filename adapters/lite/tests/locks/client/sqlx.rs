@@ -39,6 +39,11 @@ async fn two_pools_share_locks() {
     let reserved = "SELECT name FROM tenure_v1_lease WHERE nonce IS NOT NULL";
     let is_reserved = || psql(&server, &[reserved]).unwrap().contains("tenure:next");
     on_any_server::a_long_waiter_reserves_until_it_leaves(&clients, is_reserved).await;
+    let dead_waiter = "UPDATE tenure_v1_lease
+        SET nonce = int8send(1) || timestamptz_send(now() - interval '1h') || timestamptz_send(now() + interval '1h')
+        WHERE name = 'tenure:next' AND nonce IS NOT NULL RETURNING name";
+    let outlive = || psql(&server, &[dead_waiter]).unwrap().contains("tenure:next");
+    on_any_server::a_dead_waiter_does_not_make_a_free_lock_busy(&clients, outlive).await;
     on_any_server::callers_take_turns(&clients).await;
     on_any_server::dropped_calls_leave_no_lock(&clients).await;
     excludes_the_full_client(&clients[0], &url(&server)).await;

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::{
     attempt::Attempt,
     caller::Caller,
+    last_tries::LastTries,
     pause::Pause,
     probe::Probe,
     slow_link::SlowLink,
@@ -50,6 +51,7 @@ pub(super) struct LocalQueue {
     holder: Option<Holder>,
     pause: Pause,
     slow_link: SlowLink,
+    last_tries: LastTries,
     /// How many more grants are rushed. See [`RUSHED_GRANTS`].
     rushed_grants: u8,
 }
@@ -71,6 +73,7 @@ impl LocalQueue {
             holder: None,
             pause: Pause::default(),
             slow_link: SlowLink::default(),
+            last_tries: LastTries::default(),
             rushed_grants: 0,
             lock,
         }
@@ -200,6 +203,7 @@ impl LocalQueue {
                 Report::Replied { took } => self.slow_link.replied(took),
                 Report::TimedOut { after } => self.slow_link.timed_out(attempt.lock(), after),
                 Report::Refused(holder) => self.refused(&mut attempt, holder),
+                Report::Cause { sent, refusal } => self.last_tries.refused(sent, refusal),
                 Report::Failed { error, is_down } => self.request_failed(&attempt, error, is_down),
             }
         }
@@ -317,6 +321,7 @@ impl LocalQueue {
             self.holder = Some(Holder { checked_at: now });
         }
         self.pause.follows_holder = true;
+        self.last_tries.held_locally();
 
         self.outcomes.held(Contended { holder: Some(token), remaining: None });
         if let Some(Ok(holder)) = self.outcomes.obstacle(Epoch::default()) {
@@ -358,6 +363,10 @@ impl LocalQueue {
             obstacle = Some(cause);
         }
 
+        let is_busy = matches!(obstacle, Some(Ok(_)));
+        if is_busy && self.last_tries.timed_out(caller.since) {
+            caller.allow_last_try();
+        }
         self.fail(caller, timeout_error(obstacle));
     }
 }

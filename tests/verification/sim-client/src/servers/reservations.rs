@@ -51,9 +51,14 @@ impl Reservations {
         Some(reply)
     }
 
+    /// Returns whether the waiter `id` has the reservation.
+    pub(crate) fn belongs_to(&self, name: &str, id: u64) -> bool {
+        self.0.get(name).is_some_and(|it| it.id == id)
+    }
+
     /// Removes the reservation if it belongs to the waiter `id`, and returns whether it did.
     pub(crate) fn cancel(&mut self, name: &str, id: u64) -> bool {
-        let is_own = self.0.get(name).is_some_and(|it| it.id == id);
+        let is_own = self.belongs_to(name, id);
         if is_own {
             self.0.remove(name);
         }

@@ -63,7 +63,7 @@ pub(super) async fn run(world: Arc<World>, client: Client, mut id: usize) {
 fn plan_next_call(world: &World, previous: usize) -> Option<usize> {
     let mean = world.scenario.loop_hold?;
     let State { history, random, .. } = &mut *world.state();
-    let at = world.time.now() + around(random, mean);
+    let at = world.time.now() + around(random, world.scenario.loop_rest.unwrap_or(mean));
     if at >= world.scenario.arrivals_end {
         return None;
     }

@@ -1,6 +1,9 @@
 //! The record of a run: every call, and every state of the store.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use tenure::{ErrorKind, Token};
 
@@ -20,6 +23,8 @@ pub(super) struct History {
     pub(super) labels: BTreeMap<Token, String>,
     /// The times at which an acquire of a free lock was refused, because it was reserved.
     pub(super) yields: Vec<Micros>,
+    /// The tokens of the grants to clients of another library.
+    pub(super) foreign_grants: BTreeSet<Token>,
     /// How many wake-ups and messages were lost or late.
     pub(super) losses: u64,
     /// How many requests were cancelled while they blocked in the store.

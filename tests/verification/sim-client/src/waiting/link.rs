@@ -9,7 +9,7 @@ use tenure::{
     Sharing, Store, StoreError, Tenancy, Token,
 };
 use tenure_core::{
-    NodeReply, NodeRequest, Nonce, PermitRequest, Reply, RequestKind, Seniority, Waiting,
+    NodeReply, NodeRequest, Nonce, PermitRequest, Refusal, Reply, RequestKind, Seniority, Waiting,
 };
 use tenure_store::{
     Admin, AdminFuture, Answer, BreakOutcome, Call, Executing, Inspecting, NodeCall, NodeFuture,
@@ -121,7 +121,7 @@ impl Link {
         };
         let waiters = &self.world.waiters[self.process];
         let topic = Topic::Exclusive(call.lock.to_string());
-        Ok(reservations::execute(self, waiters, &topic, call, seniority).await?.into())
+        reservations::execute(self, waiters, &topic, call, seniority).await
     }
 
     /// Answers `call` in the given mode, as this run's kind of store would.
@@ -170,10 +170,9 @@ impl Link {
         } else if let (RequestKind::Acquire { .. }, Mode::Exclusive) = (request, mode)
             && let Some(waiter) = call.notices.seniority()
         {
-            self.round_trip(time_left, move |state| {
-                acquire_unless_reserved(state, &name, request, waiter)
-            })
-            .await?
+            let acquire =
+                move |state: &mut State| acquire_unless_reserved(state, &name, request, waiter);
+            return self.round_trip(time_left, acquire).await;
         } else {
             self.round_trip(time_left, move |state| execute(state, (kind, mode), &name, request))
                 .await?
@@ -198,13 +197,23 @@ fn acquire_unless_reserved(
     name: &str,
     request: RequestKind,
     waiter: Seniority,
-) -> Reply {
+) -> Answer {
     let State { servers, report, history, .. } = state;
     let reply = servers.reservations.acquire(&mut servers.list, name, request, waiter, report.now);
-    if reply.is_none() {
-        history.yields.push(report.now);
+    match reply {
+        None => {
+            history.yields.push(report.now);
+            Answer::explained(Reply::Busy { retry_after: None, holder: None }, Refusal::Reserved)
+        }
+        Some(Reply::Busy { retry_after, holder: Some(token) })
+            if name == NAME
+                && history.foreign_grants.contains(&token)
+                && servers.reservations.belongs_to(name, waiter.id) =>
+        {
+            Answer::explained(Reply::Busy { retry_after, holder: None }, Refusal::Foreign)
+        }
+        Some(reply) => reply.into(),
     }
-    reply.unwrap_or(Reply::Busy { retry_after: None, holder: None })
 }
 
 impl Reservable for Link {
@@ -212,8 +221,8 @@ impl Reservable for Link {
         self.kind() == StoreKind::Notifying
     }
 
-    async fn send(&self, call: Call<'_>) -> Result<Reply, StoreError> {
-        Ok(self.answer(Mode::Exclusive, call).await?.reply)
+    async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        self.answer(Mode::Exclusive, call).await
     }
 
     async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {

@@ -6,6 +6,7 @@
 
 mod blocking;
 mod caller;
+mod foreign;
 mod history;
 mod link;
 pub(crate) mod loads;

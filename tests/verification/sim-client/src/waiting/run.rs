@@ -7,7 +7,7 @@ use tenure::{Client, Lock};
 use tokio::{runtime::Builder, task::JoinHandle};
 
 use super::{
-    caller,
+    caller, foreign,
     history::{History, Outcome},
     link::Link,
     scenario::{CALM, Fault, Scenario, Settings, Workload},
@@ -62,6 +62,10 @@ async fn simulate(world: &Arc<World>) {
     };
     let calls: Vec<_> =
         scenario.callers.iter().map(|it| it.process).enumerate().map(start).collect();
+
+    for _ in 0..scenario.foreign_processes {
+        tokio::spawn(foreign::run(Arc::clone(world)));
+    }
 
     // Run until all calls have ended. The empty step at each tick lets the store expire entries.
     let tick = async || {

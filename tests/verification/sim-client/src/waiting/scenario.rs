@@ -30,9 +30,13 @@ pub(super) struct Scenario {
     pub(super) limit: u32,
     pub(super) fault: Fault,
     pub(super) processes: usize,
+    /// How many clients of another library lock in a loop beside them.
+    pub(super) foreign_processes: usize,
     pub(super) callers: Vec<Caller>,
     /// If each caller locks in a loop, the mean length of a hold and of the pause after it.
     pub(super) loop_hold: Option<Micros>,
+    /// The mean length of that pause, if it differs.
+    pub(super) loop_rest: Option<Micros>,
     /// When the callers of a steady load stop arriving.
     pub(super) arrivals_end: Micros,
     /// When every call must have ended. An overload is cut off then.
@@ -241,8 +245,10 @@ impl Scenario {
             limit: 2,
             fault: Fault::None,
             processes: 1,
+            foreign_processes: 0,
             callers: Vec::new(),
             loop_hold: None,
+            loop_rest: None,
             arrivals_end: end,
             end,
         }

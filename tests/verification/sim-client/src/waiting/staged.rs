@@ -50,6 +50,9 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
     earlier_refusal_explains_a_cancelled_wait,
     lock_passes_between_writers_in_two_round_trips,
     multi_lock_keeps_its_place_long_after_a_wasted_grant,
+    dead_waiter_does_not_make_a_free_lock_busy,
+    each_waiter_of_a_queue_makes_its_own_last_try,
+    waiter_that_has_met_a_holder_makes_no_last_try,
 ];
 
 /// A round trip that is too short to vary.
@@ -307,6 +310,50 @@ fn multi_lock_keeps_its_place_long_after_a_wasted_grant(report: &mut Report) {
     report.require(is_in_order, "L17", format_args!("a multi-lock was passed over"));
 }
 
+/// In every exclusive mode, the wait ends with a grant one round trip after its timeout.
+fn dead_waiter_does_not_make_a_free_lock_busy(report: &mut Report) {
+    for mode in [Mode::Plain, Mode::Writer, Mode::LazyWriter, Mode::Pair] {
+        let starts = beside_a_dead_waiter(&[Caller { mode, ..timed(1_600, 500) }], report);
+
+        let is_granted = matches!(starts[..], [Some(2_100..2_110)]);
+        report.require(is_granted, "L23", format_args!("{mode:?} was granted at {starts:?}"));
+    }
+}
+
+/// The first waiter's last try makes it a local holder, which must not count against the second.
+/// The third arrives during that hold, and so has met a holder.
+fn each_waiter_of_a_queue_makes_its_own_last_try(report: &mut Report) {
+    let callers = [timed(1_600, 300), timed(1_610, 600), timed(1_905, 100)];
+    let starts = beside_a_dead_waiter(&callers, report);
+
+    let is_expected = matches!(starts[..], [Some(1_900..1_910), Some(2_210..2_220), None]);
+    report.require(is_expected, "L23", format_args!("the grants were at {starts:?}"));
+}
+
+/// The holder is of the waiter's own process, or of another one.
+fn waiter_that_has_met_a_holder_makes_no_last_try(report: &mut Report) {
+    for process in [1, 2] {
+        let starts = beside_a_dead_waiter(&[Caller { process, ..timed(1_450, 500) }], report);
+        report.require(starts == [None], "L23", format_args!("a grant at {starts:?}"));
+    }
+}
+
+/// Returns a rival that waits for `timeout_ms`, and holds the lock for 10 ms.
+const fn timed(at_ms: u64, timeout_ms: u64) -> Caller {
+    Caller { wait: Wait::Timeout(timeout_ms * MILLIS), ..rival(at_ms, 10) }
+}
+
+/// Runs `callers` beside a rival that holds the lock until 1.5 s, and a waiter that dies with its
+/// reservation at 1.4 s. Returns when each of them got the lock, in ms.
+fn beside_a_dead_waiter(callers: &[Caller], report: &mut Report) -> Vec<Option<u64>> {
+    let others = [rival(0, 1_500), local(10, 1)];
+    let death = Fault::Death(1_400 * MILLIS);
+    let history = stage(Notifying, NEAR, death, &[&others, callers].concat(), report);
+
+    let calls = history.calls.iter().skip(others.len());
+    calls.map(|call| Some(call.hold()?.start / MILLIS)).collect()
+}
+
 /// Returns a caller of the process under test.
 const fn local(at_ms: u64, hold_ms: u64) -> Caller {
     Caller { at: at_ms * MILLIS, hold: hold_ms * MILLIS, ..Caller::PLAIN }
@@ -327,7 +374,8 @@ fn stage(
     report: &mut Report,
 ) -> History {
     let empty = Scenario::empty(0, Workload::Exclusive, store, round_trip);
-    let scenario = Scenario { fault, processes: 2, callers: callers.to_vec(), ..empty };
+    let processes = callers.iter().map(|caller| caller.process + 1).fold(2, usize::max);
+    let scenario = Scenario { fault, processes, callers: callers.to_vec(), ..empty };
 
     let (history, found) = run(&scenario, report.trace.is_some());
     report.append("staged", found);

@@ -154,9 +154,10 @@ impl World {
             state.report.note(format_args!("store: {heads:?}"));
         }
 
-        // Announce each name whose first entry has gone.
+        // Announce each name whose first entry has gone. Another library announces nothing.
         for ((name, head), before) in self.names.iter().zip(heads).zip(before) {
-            if head != before && before.is_some() {
+            let is_foreign = |token| name == NAME && state.history.foreign_grants.contains(&token);
+            if head != before && before.is_some_and(|token| !is_foreign(token)) {
                 self.publish(state, name);
             }
         }

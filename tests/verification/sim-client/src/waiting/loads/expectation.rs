@@ -71,7 +71,7 @@ impl Expectation {
 
 /// Counts each process's grants while callers still arrive. After that, even a starved process gets
 /// the lock.
-fn grants_by_process(scenario: &Scenario, history: &History) -> Vec<usize> {
+pub(super) fn grants_by_process(scenario: &Scenario, history: &History) -> Vec<usize> {
     let mut shares = vec![0; scenario.processes];
     for (call, hold) in history.grants() {
         if hold.start < scenario.arrivals_end {
