@@ -24,7 +24,7 @@ type Loss = (String, String);
 
 pub(crate) enum Grant {
     /// One or more locks, and the period that a success completes.
-    Locks(MultiGuard, Option<Due>),
+    Locks(MultiGuard, Option<Box<Due>>),
     Leader(Leadership),
 }
 
@@ -68,7 +68,7 @@ impl Lease {
             }
         };
         tokens.sort();
-        let due = if let Grant::Locks(_, due) = &grant { due.as_ref() } else { None };
+        let due = if let Grant::Locks(_, due) = &grant { due.as_deref() } else { None };
         Self {
             period: due.map(|due| (unix_seconds(due.start()), unix_seconds(due.end()))),
             slot: first.and_then(|holding| holding.slot()).unwrap_or_default(),
@@ -152,7 +152,7 @@ impl Lease {
     fn finish(&self) -> Option<Operation> {
         let mut held = locked(&self.grant);
         let Grant::Locks(_, Some(due)) = &**held.as_ref()? else { return None };
-        let due = due.clone();
+        let due = Due::clone(due);
         Some(match Arc::try_unwrap(held.take()?) {
             Ok(Grant::Locks(guard, _)) => {
                 let both = due.finish_and_release(guard);

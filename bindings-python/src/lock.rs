@@ -62,7 +62,8 @@ impl Lock {
                 Operation::new(async move {
                     match acquire.await.map_err(|error| Error::from(error).about(&name))? {
                         Outcome::Granted(guard, due) => {
-                            Ok(Lease::new(Grant::Locks(guard, due), ttl, attempt_timeout))
+                            let grant = Grant::Locks(guard, due.map(Box::new));
+                            Ok(Lease::new(grant, ttl, attempt_timeout))
                         }
                         Outcome::Skipped(skip) => Err(skip.into()),
                     }
