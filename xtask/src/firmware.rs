@@ -145,8 +145,7 @@ fn run_scenario(name: &str, file: &str) -> Result<u64> {
 
 /// Checks that only the program `election` has the symbols and the scripts of elections.
 fn elections_cost_nothing() -> Result<()> {
-    let script = |name| fs::read_to_string(root().join("adapters/dialects/src/redis").join(name));
-    let markers = ["election", &script("proclaim.lua")?, &script("look.lua")?];
+    let markers = ["election", &compact_script("proclaim.lua")?, &compact_script("look.lua")?];
     for Program { file, .. } in PROGRAMS {
         let image = fs::read(built(file))?;
         for marker in markers {
@@ -156,6 +155,13 @@ fn elections_cost_nothing() -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Returns a Redis script as firmware has it: without comment lines, blank lines and indentation.
+fn compact_script(name: &str) -> Result<String> {
+    let source = fs::read_to_string(root().join("adapters/dialects/src/redis").join(name))?;
+    let lines = source.split_inclusive('\n').map(str::trim_start);
+    Ok(lines.filter(|line| !line.starts_with("--")).collect())
 }
 
 fn sizes() -> Result<()> {
