@@ -141,7 +141,12 @@ fn a_connection_sends_the_nonce_that_it_is_given() {
         match connection.poll(ms(0)) {
             Action::Connect { connection: socket, .. } => connection.connected(ms(0), socket),
             Action::Send(bytes) => sent.extend(bytes),
-            _ => connection.received(ms(0), 1, with_id(5).serve(&mut sent).as_bytes()),
+            Action::Wait(_) => {
+                connection.received(ms(0), 1, with_id(5).serve(&mut sent).as_bytes())
+            }
+            other @ (Action::Close | Action::Warning(_) | Action::Error(_) | Action::Event(_)) => {
+                panic!("{other:?}")
+            }
         }
     }
     let command = take_command(&mut sent).unwrap();

@@ -71,8 +71,9 @@ impl Server {
             ["PUBSUB", "NUMSUB", channel] => format!("*2\r\n{}:0\r\n", bulk(channel)),
             ["HELLO", protocol] => {
                 let header = if protocol == "3" { "%7" } else { "*14" };
-                let id =
-                    self.client_id.map_or(pair("other", "1"), |id| format!("+id\r\n:{id}\r\n"));
+                let id = self
+                    .client_id
+                    .map_or_else(|| pair("other", "1"), |id| format!("+id\r\n:{id}\r\n"));
                 let fields = [
                     id,
                     pair("version", version),
