@@ -8,7 +8,7 @@ import type { CommitState } from "./caller.js";
 import type { Client } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
 import { AfterCommitError, RolledBackError, reportsRollback } from "./endings.js";
-import { sqlStateOf } from "./sqlstate.js";
+import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 
 /** The outcomes that are no failure. @internal */
 export type Continuation = Extract<FencedOutcome, { kind: "commit" | "commitAndContinue" | "rollBackAndContinue" }>;

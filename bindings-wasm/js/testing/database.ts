@@ -1,7 +1,7 @@
 // What the option `database` does: it adds points, detects blocking, and removes the fences' rows.
 import type { EventEmitter } from "node:events";
 
-import { sqlStateOf } from "../fenced/sqlstate.js";
+import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { beingSent } from "./own-statement.js";
 import { type Side, type Thrown, currentSide, outsideOfSides } from "./side.js";

@@ -1,7 +1,7 @@
 // Tells the errors that a pause may cause from those that fail a test.
 import { LeaseLostError } from "../errors.js";
 import { StaleTokenError } from "../fence.js";
-import { sqlStateOf } from "../fenced/sqlstate.js";
+import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 import { FenceTimeoutError } from "../fenced/errors.js";
 import type { ErrorKind } from "./types.js";
 
