@@ -11,7 +11,7 @@ use tenure_core::{
     Leader as Leading, PermitReply, ReadToken, Reply, RequestKind as Request, Seniority, Token,
 };
 #[cfg(feature = "postgres")]
-use tenure_dialects::postgres::table_lock::{PROBE_TIMEOUT, Table};
+use tenure_dialects::postgres::table_lock::{FIRST_PROBE_TIMEOUT, PROBE_TIMEOUT, Table};
 use tenure_dialects::{
     postgres::{
         self, CHANNEL, SCHEMA, fence,
@@ -241,14 +241,15 @@ pub fn postgres_channel() -> JsValue {
     CHANNEL.to_js()
 }
 
-/// Returns the tables that `statement` locks, with a probe for each.
+/// Returns the tables that `statement` locks, with a probe for each. `is_first` selects the timeout.
 #[cfg(feature = "postgres")]
 #[wasm_bindgen]
-pub fn postgres_probes(statement: &str) -> JsValue {
+pub fn postgres_probes(statement: &str, is_first: bool) -> JsValue {
+    let timeout = if is_first { FIRST_PROBE_TIMEOUT } else { PROBE_TIMEOUT };
     let tables = Table::ALL.into_iter().filter(|table| table.is_used_by(statement));
     let probes = tables.map(|table| TableProbe {
         table: table.name().into(),
-        text: table.probe(PROBE_TIMEOUT).to_string(),
+        text: table.probe(timeout).to_string(),
         message: table.locked().to_string(),
     });
     probes.collect::<Vec<_>>().to_js()

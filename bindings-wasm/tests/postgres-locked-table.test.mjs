@@ -173,6 +173,75 @@ test("a locked table of fences does not hold back leases", limit, async (t) => {
   await raise();
 });
 
+test("a wrapper that hides the server's error, or loses its connection, sends nothing either", limit, async (t) => {
+  const pool = pgPool(t, url);
+  let isDown = false;
+  const query = (text, values) =>
+    (isDown ? Promise.reject(new Error("reset")) : pool.query(text, values)).catch((cause) => {
+      throw new Error("Failed query", { cause });
+    });
+  const store = postgres({ query }, quiet);
+  await acquire(store);
+
+  await whileLocked("tenure_v1_lease", "ACCESS EXCLUSIVE", async () => {
+    await timeOutAtTheServer(store, 1);
+    isDown = true;
+    await assert.rejects(acquire(store), /reset/);
+    isDown = false;
+    await assert.rejects(acquire(store), LOCKED);
+  });
+});
+
+test("after a probe has used up a request's time, the retry sends none", limit, async (t) => {
+  const pool = pgPool(t, url);
+  const sent = [];
+  let timeout;
+  const query = (text, values) => {
+    sent.push(text.startsWith("DO") ? "probe" : "statement");
+    if (!timeout || text.startsWith("DO")) return pool.query(text, values);
+
+    timeout.abort(new DOMException("timed out", "TimeoutError"));
+    return new Promise(() => {});
+  };
+  const store = postgres({ query }, quiet);
+  await acquire(store);
+
+  sent.length = 0;
+  for (let attempt = 0; attempt < 3; attempt++) {
+    timeout = new AbortController();
+    await assert.rejects(acquire(store, timeout.signal), /in time/);
+  }
+  assert.deepEqual(sent, ["statement", "probe", "statement", "statement"]);
+});
+
+test("a statement that is answered late needs no probe after it", limit, async (t) => {
+  const pool = pgPool(t, url);
+  const query = t.mock.fn((text, values) => pool.query(text, values));
+  const store = postgres({ query }, quiet);
+  await acquire(store);
+
+  await whileLocked("tenure_v1_lease", "ACCESS EXCLUSIVE", () => timeOutAtTheServer(store, 1));
+  await query.mock.calls.at(-1).result;
+  query.mock.resetCalls();
+
+  assert.equal((await acquire(store)).kind, "granted");
+  assert.equal(query.mock.callCount(), 1);
+});
+
+test("a single connection that waits for the table says what to check", limit, async (t) => {
+  const client = new pg.Client(url);
+  await client.connect();
+  t.after(() => client.end());
+  const store = postgres(client, quiet);
+  await acquire(store);
+
+  await whileLocked("tenure_v1_lease", "ACCESS EXCLUSIVE", async () => {
+    await timeOutAtTheServer(store, 1);
+    await assert.rejects(acquire(store, AbortSignal.timeout(200)), /whether the table tenure_v1_lease is locked/);
+  });
+  assert.equal((await acquire(store)).kind, "granted");
+});
+
 test("a client that cannot run the probe still takes locks", limit, async (t) => {
   const pool = pgPool(t, url);
   const query = (text, values) => (text.startsWith("DO") ? Promise.reject(new Error("no")) : pool.query(text, values));

@@ -20,7 +20,10 @@ use super::lease::millis;
 /// table.
 pub const LOCKED: &str = "55P03";
 
-/// How long a probe waits by default. It outlasts the lock with which autovacuum shortens a table.
+/// How long a probe waits for a table that has given no cause for doubt, so that a short lock fails no try.
+pub const FIRST_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How long any other probe waits. It is short, because it occupies a connection or a pooler's backend.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// One of Tenure's tables.

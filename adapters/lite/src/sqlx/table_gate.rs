@@ -8,15 +8,12 @@ use core::time::Duration;
 use std::sync::Mutex;
 
 use tenure_core::Failure;
-use tenure_dialects::postgres::table_lock::{PROBE_TIMEOUT, Table};
+use tenure_dialects::postgres::table_lock::{FIRST_PROBE_TIMEOUT, PROBE_TIMEOUT, Table};
 use tenure_support::locked;
 use tokio::time::Instant;
 
 use super::connection::Connection;
 use crate::backend::BackendError;
-
-/// How long a probe waits for a table that was free the last time, so that a short lock fails no try.
-const FIRST_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What a client knows about a lock on the lease table.
 #[derive(Default)]

@@ -135,11 +135,11 @@ impl Connection {
     ) -> Result<Self, StoreError> {
         let tables = if backend.is_some() {
             let is_locked = set_up_pinned(&mut session).await?;
-            TableGate::new(|table| is_locked && table == Table::LEASE)
+            TableGate::open(&session, |table| is_locked && table == Table::LEASE).await?
         } else {
             session.stop_pipelining();
             // This session cannot limit its waits, and may replace one that is still waiting.
-            TableGate::new(|_| true)
+            TableGate::open(&session, |_| true).await?
         };
         let runtime = Handle::current();
         Ok(Self { session, tables, runtime, backend, listening: OnceCell::new() })

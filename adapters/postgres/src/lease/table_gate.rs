@@ -1,9 +1,12 @@
 //! Holds back a session's statements while one of their tables is locked. The dialect's
 //! [`table_lock`](tenure_dialects::postgres::table_lock) says why.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::{
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    time::Duration,
+};
 
-use tenure_dialects::postgres::table_lock::{LOCKED, PROBE_TIMEOUT, Table};
+use tenure_dialects::postgres::table_lock::{FIRST_PROBE_TIMEOUT, LOCKED, PROBE_TIMEOUT, Table};
 use tenure_store::StoreError;
 use tokio::sync::Mutex;
 
@@ -25,13 +28,23 @@ struct Entry {
 
 impl TableGate {
     /// Creates a gate that doubts the tables which `is_in_doubt` selects.
-    pub(super) fn new(is_in_doubt: impl Fn(Table) -> bool) -> Self {
-        Self(Table::ALL.map(|table| Entry {
+    ///
+    /// The lease table is probed at once. On a slow link, a lease's request that had to wait for
+    /// that probe could time out, and so need yet another connection.
+    pub(super) async fn open(
+        session: &Session,
+        is_in_doubt: impl Fn(Table) -> bool,
+    ) -> Result<Self, StoreError> {
+        let entries = Table::ALL.map(|table| Entry {
             table,
             is_in_doubt: is_in_doubt(table).into(),
             probing: Mutex::default(),
             failed_probes: AtomicU64::default(),
-        }))
+        });
+        for entry in entries.iter().filter(|entry| entry.table == Table::LEASE) {
+            entry.is_locked(session, FIRST_PROBE_TIMEOUT).await?;
+        }
+        Ok(Self(entries))
     }
 
     /// Fails if a table that a request `uses` is in doubt, and turns out to be locked.
@@ -41,9 +54,12 @@ impl TableGate {
         uses: impl Fn(Table) -> bool,
     ) -> Result<(), StoreError> {
         for entry in &self.0 {
-            if entry.is_in_doubt.load(Ordering::Relaxed) && uses(entry.table) {
-                // Boxed, because it is rare and would enlarge every request's future.
-                Box::pin(entry.probe(session)).await?;
+            if !entry.is_in_doubt.load(Ordering::Relaxed) || !uses(entry.table) {
+                continue;
+            }
+            // Boxed, because it is rare and would enlarge every request's future.
+            if Box::pin(entry.is_locked(session, PROBE_TIMEOUT)).await? {
+                return Err(table_locked(session.address(), entry.table));
             }
         }
         Ok(())
@@ -62,27 +78,28 @@ impl TableGate {
 }
 
 impl Entry {
-    async fn probe(&self, session: &Session) -> Result<(), StoreError> {
+    /// Probes the table if it is in doubt, or takes the result of a probe that is in flight.
+    async fn is_locked(&self, session: &Session, timeout: Duration) -> Result<bool, StoreError> {
         let failed_before = self.failed_probes.load(Ordering::Relaxed);
         let _probing = self.probing.lock().await;
         if !self.is_in_doubt.load(Ordering::Relaxed) {
-            return Ok(());
+            return Ok(false);
         }
         if self.failed_probes.load(Ordering::Relaxed) != failed_before {
-            return Err(table_locked(session.address(), self.table));
+            return Ok(true);
         }
 
-        if let Err(error) = session.run_simple(&self.table.probe(PROBE_TIMEOUT).to_string()).await {
+        if let Err(error) = session.run_simple(&self.table.probe(timeout).to_string()).await {
             let Some(state) = error.code() else {
                 session.discard();
                 return Err(not_connected(session.address(), &error));
             };
             if state.code() == LOCKED {
                 self.failed_probes.fetch_add(1, Ordering::Relaxed);
-                return Err(table_locked(session.address(), self.table));
+                return Ok(true);
             }
         }
         self.is_in_doubt.store(false, Ordering::Relaxed);
-        Ok(())
+        Ok(false)
     }
 }

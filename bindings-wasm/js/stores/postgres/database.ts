@@ -146,6 +146,7 @@ export class Database {
 
     if (this.#tables.holdsBack(text)) {
       await this.#tables.pass(text, timeout, (probe) => this.#onClient(probe, [], timeout, starts));
+      return this.#onClient(text, values, timeout, starts);
     }
     try {
       return await this.#onClient(text, values, timeout, starts);
@@ -172,6 +173,7 @@ export class Database {
         if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
         sent = true;
         const result = await this.#client.query(text, values);
+        if (abandoned) this.#tables.answeredLate(text);
         // The application's BEGIN was ahead in the client's queue.
         if (this.inTransaction()) throw new StoreError({ kind: "unknown" }, message);
         return result;

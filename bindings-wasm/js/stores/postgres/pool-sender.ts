@@ -22,6 +22,8 @@ export class PoolSender {
   readonly #tables: TableGate;
   readonly #notConnected: (error: unknown) => StoreError;
   #hasConnected = false;
+  /** One connection that shows a pooler rules cancels out, since its others may only look like backends. */
+  #mayCancel = true;
   #inFlight = 0;
   /** The requests that have a connection, and wait for a statement to end. */
   readonly #waiters = new Set<() => void>();
@@ -36,14 +38,18 @@ export class PoolSender {
   async send(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
     const sendProbe = async (probe: string) => this.#query(await this.#checkOut(timeout), probe, [], timeout);
 
+    let hasProbed = false;
     for (;;) {
-      if (this.#tables.holdsBack(text)) await this.#tables.pass(text, timeout, sendProbe);
+      if (this.#tables.holdsBack(text)) {
+        await this.#tables.pass(text, timeout, sendProbe);
+        hasProbed = true;
+      }
 
       const client = await this.#checkOut(timeout);
-      while (this.#isFull(client)) await this.#waitForRoom(client, timeout);
+      while (this.#isFull()) await this.#waitForRoom(client, timeout);
 
       // Another request may have timed out meanwhile.
-      if (!this.#tables.holdsBack(text)) return this.#sendNow(client, text, values, timeout);
+      if (!this.#tables.holdsBack(text)) return this.#sendNow(client, text, values, timeout, hasProbed);
       client.release();
     }
   }
@@ -55,13 +61,14 @@ export class PoolSender {
       throw error instanceof StoreError || isServerError(error) ? error : this.#notConnected(error);
     });
     this.#hasConnected = true;
+    this.#mayCancel &&= isCancellable(client);
     return client;
   }
 
   /** A statement that cannot be cancelled keeps its backend while its table is locked, and the probe needs one too. */
-  #isFull(client: Pooled): boolean {
+  #isFull(): boolean {
     const limit = Math.max((this.#pool.options?.max ?? Infinity) - 1, MIN_IN_FLIGHT);
-    return this.#inFlight >= limit && !isCancellable(client);
+    return this.#inFlight >= limit && !this.#mayCancel;
   }
 
   /** Keeps `client`, or the request would have to queue behind the application's queries again. */
@@ -89,12 +96,12 @@ export class PoolSender {
     }
   }
 
-  async #sendNow(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+  async #sendNow(client: Pooled, text: string, values: unknown[], timeout: Timeout, hasProbed: boolean): Promise<Rows> {
     this.#inFlight++;
     try {
       return await this.#query(client, text, values, timeout);
     } catch (error) {
-      this.#tables.failed(text, error);
+      if (!hasProbed) this.#tables.failed(text, error);
       throw error;
     } finally {
       this.#inFlight--;
@@ -104,7 +111,7 @@ export class PoolSender {
 
   async #query(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
     try {
-      return await queryAndRelease(this.#pool, client, text, values, timeout);
+      return await queryAndRelease(client, text, values, timeout, this.#mayCancel ? this.#pool : undefined);
     } catch (error) {
       if (hasTimedOut(timeout.signal) || isQueryTimeout(error)) pingIdle(this.#pool);
       throw error;

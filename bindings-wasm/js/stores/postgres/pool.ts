@@ -53,15 +53,15 @@ export function isQueryTimeout(error: unknown): boolean {
 
 /**
  * Sends a statement and returns the connection. As in `pool.query`, a failure removes it from the pool. A lock timeout
- * does not, or each retry would open a connection.
+ * does not, or each retry would open a connection. If the statement times out, a client of `canceller` cancels it.
  * @internal
  */
 export async function queryAndRelease(
-  pool: PgPool,
   client: Pooled,
   text: string,
   values: unknown[],
   timeout: Timeout,
+  canceller: ClientFactory = {},
 ): Promise<Rows> {
   const sent = performance.now();
   let isAbandoned = false;
@@ -86,7 +86,7 @@ export async function queryAndRelease(
     return result;
   } catch (error) {
     if (isAbandoned || isQueryTimeout(error)) {
-      void cancelStatement(pool, client, performance.now() - sent).then(() => {
+      void cancelStatement(canceller, client, performance.now() - sent).then(() => {
         release(error);
         // With `pipeline: true`, the client would wait for the reply before it closes.
         client.connection?.stream?.destroy?.();
@@ -105,7 +105,7 @@ export function pingIdle(pool: PgPool): void {
   for (let left = pool.idleCount; left > 0; left--) {
     pool
       .connect()
-      .then((client) => queryAndRelease(pool, client, "SELECT 1", [], { signal: AbortSignal.timeout(PING_TIMEOUT) }))
+      .then((client) => queryAndRelease(client, "SELECT 1", [], { signal: AbortSignal.timeout(PING_TIMEOUT) }))
       .catch(() => {});
   }
 }

@@ -5,7 +5,9 @@ import type { TableProbe } from "../../generated/types.js";
 import { wasm } from "../../module.js";
 import { type Call, onAbort } from "../../store.js";
 import { timedOut } from "../failures.js";
-import { LOCKED, isLockTimeout, isServerError } from "./server-errors.js";
+import { hasTimedOut } from "../timeouts.js";
+import { LOCKED } from "./server-errors.js";
+import { sqlStateOf } from "./sqlstate.js";
 
 type Timeout = Pick<Call, "signal">;
 
@@ -19,37 +21,62 @@ interface Shared {
   readonly started: number;
 }
 
-/** The age in ms at which a probe is overdue. The server answers within 100 ms. */
-const OVERDUE = 500;
+/** The age in ms at which a probe is overdue. The server waits for 500 ms at most. */
+const OVERDUE = 1_000;
 
 /** The tables that must pass a probe before a client uses them again. @internal */
 export class TableGate {
   /** A new client has doubts too, because short-lived processes would otherwise each leave a backend behind. */
   readonly #doubts = new Set(["tenure_v1_lease"]);
   readonly #probes = new Map<string, Shared>();
+  /** Whether no probe has been sent yet. */
+  #isNew = true;
+  /** Whether a probe has ever passed, which shows that the client can run one. */
+  #canProbe = false;
 
   /** Returns whether `statement` must not be sent before it has passed. */
   holdsBack(statement: string): boolean {
     return this.#doubts.size > 0 && probesOf(statement).some(({ table }) => this.#doubts.has(table));
   }
 
-  /** Doubts the tables of a statement that has failed, if it may have been waiting for one of them. */
+  /**
+   * Doubts the tables of a statement that has failed, if it may have been waiting for one of them. Do not call this if
+   * the same request has just passed: on a slow link, each retry would then spend its time on a probe, and time out too.
+   */
   failed(statement: string, error: unknown): void {
     if (!mayHaveWaited(error)) return;
     for (const { table } of probesOf(statement)) this.#doubts.add(table);
   }
 
+  /** Drops the doubts about a statement or a probe that was only slow, so that the retry needs no time for a probe. */
+  answeredLate(statement: string): void {
+    for (const { table } of probesOf(statement)) this.#doubts.delete(table);
+  }
+
   /** Rejects if one of the statement's tables is in doubt, and turns out to be locked. */
   async pass(statement: string, timeout: Timeout, send: Send): Promise<void> {
-    for (const probe of probesOf(statement)) {
-      // Another request's probe may end without a result.
-      while (this.#doubts.has(probe.table)) {
-        const shared = this.#probes.get(probe.table);
-        const isLocked = await (shared ? this.#join(probe, shared, timeout) : this.#start(probe, send));
-        if (isLocked) {
-          const failure = { kind: "refused", permanent: false } as const;
-          throw new StoreError(failure, probe.message, { kind: "overloaded", code: LOCKED });
-        }
+    const isNew = this.#isNew;
+    for (const probe of probesOf(statement, isNew)) {
+      try {
+        await this.#lift(probe, timeout, send);
+      } catch (error) {
+        // The probe may be queued behind a statement that waits for the table.
+        const isSuspect = !isNew && hasTimedOut(timeout.signal);
+        throw notSent(error, isSuspect ? `: check the network, and whether the table ${probe.table} is locked` : "");
+      }
+    }
+  }
+
+  async #lift(probe: TableProbe, timeout: Timeout, send: Send): Promise<void> {
+    // Another request's probe may end without a result.
+    while (this.#doubts.has(probe.table)) {
+      const shared = this.#probes.get(probe.table);
+      const isLocked = await (shared ? this.#join(probe, shared, timeout) : this.#start(probe, send));
+      if (isLocked) {
+        throw new StoreError({ kind: "refused", permanent: false }, probe.message, {
+          kind: "overloaded",
+          code: LOCKED,
+        });
       }
     }
   }
@@ -77,30 +104,36 @@ export class TableGate {
   }
 
   async #isLocked({ table, text }: TableProbe, send: Send): Promise<boolean> {
+    this.#isNew = false;
     try {
       await send(text);
+      this.#canProbe = true;
     } catch (error) {
-      if (error instanceof StoreError) throw notSent(error);
-      if (isLockTimeout(error)) return true;
-      // The statement itself explains any other error, such as a missing table.
+      if (error instanceof StoreError) throw error;
+
+      const state = sqlStateOf(error);
+      if (state === LOCKED) return true;
+      // The statement itself explains an error of class 42, such as a missing table. Others say nothing about the lock.
+      if (this.#canProbe && !state.startsWith("42")) throw error;
     }
     this.#doubts.delete(table);
     return false;
   }
 }
 
-function probesOf(statement: string): TableProbe[] {
-  return wasm().postgres_probes(statement);
+function probesOf(statement: string, isFirst = false): TableProbe[] {
+  return wasm().postgres_probes(statement, isFirst);
 }
 
 function mayHaveWaited(error: unknown): boolean {
   if (error instanceof StoreError) return error.failure.kind === "unknown";
   // 57014 is the application's `statement_timeout`, or its client's cancel.
-  return !isServerError(error) || error.code === LOCKED || error.code === "57014";
+  return ["", LOCKED, "57014"].includes(sqlStateOf(error));
 }
 
-/** Only the probe may have been executed, and it changes nothing. */
-function notSent(error: StoreError): StoreError {
-  if (error.failure.kind !== "unknown") return error;
-  return new StoreError({ kind: "notSent" }, error.message, { kind: error.kind });
+/** Converts an error for which the server gave no reply. Only the probe may have been executed, and it changes nothing. */
+function notSent(error: unknown, advice: string): unknown {
+  if (!(error instanceof StoreError) || error.failure.kind === "refused") return error;
+  const { message, kind, code, cause } = error;
+  return new StoreError({ kind: "notSent" }, message + advice, { kind, code, cause });
 }
