@@ -10,7 +10,7 @@ import { PoolSender } from "./pool-sender.js";
 import { isPgPool } from "./pool.js";
 import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
 import { isServerError } from "./server-errors.js";
-import { TableGate } from "./table-gate.js";
+import { LEASE_TABLE, TableGate } from "./table-gate.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
 export interface PostgresClient {
@@ -76,17 +76,18 @@ export class Database {
   readonly #client: PostgresClient & Extras;
   readonly #notices: NoticeLog;
   readonly #tables = new TableGate();
+  readonly #pool: PoolSender | undefined;
   /** The last query on a single connection, which takes one at a time. */
   #last: Promise<unknown> | undefined;
   #status: string | undefined;
   #isBinary: boolean;
-  #pool: PoolSender | undefined;
 
   constructor(client: PostgresClient & Extras) {
     this.#client = client;
     this.isPool = typeof client.totalCount === "number";
     this.#isBinary = Boolean(client.binary ?? client.options?.binary);
     this.#notices = new NoticeLog(client, this.isPool);
+    if (isPgPool(client)) this.#pool = new PoolSender(client, this.#tables, (error) => this.clientError(error, false));
     if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
     // Older versions of `pg` do not keep the status.
     if (!client.getTransactionStatus) client.connection?.on?.("readyForQuery", ({ status }) => (this.#status = status));
@@ -139,10 +140,7 @@ export class Database {
    */
   async autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
     if (starts && this.#isBinary) throw permanent("other", BINARY);
-    if (isPgPool(this.#client)) {
-      this.#pool ??= new PoolSender(this.#client, this.#tables, (error) => this.clientError(error, false));
-      return this.#pool.send(text, values, timeout);
-    }
+    if (this.#pool) return this.#pool.send(text, values, timeout);
 
     if (this.#tables.holdsBack(text)) {
       await this.#tables.pass(text, timeout, (probe) => this.#onClient(probe, [], timeout, starts));
@@ -154,6 +152,13 @@ export class Database {
       this.#tables.failed(text, error);
       throw error;
     }
+  }
+
+  /** Sends a new client's probe while it connects, so that its first request has all of its time. It never rejects. */
+  async probeLeaseTable(timeout: Timeout): Promise<void> {
+    const send = (probe: string) => this.#pool?.sendProbe(probe, timeout) ?? this.#onClient(probe, [], timeout, true);
+    // The request probes again, and reports what is wrong.
+    await this.#tables.pass(`TABLE ${LEASE_TABLE}`, timeout, send).catch(() => {});
   }
 
   #onClient(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {

@@ -36,12 +36,10 @@ export class PoolSender {
   }
 
   async send(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
-    const sendProbe = async (probe: string) => this.#query(await this.#checkOut(timeout), probe, [], timeout);
-
     let hasProbed = false;
     for (;;) {
       if (this.#tables.holdsBack(text)) {
-        await this.#tables.pass(text, timeout, sendProbe);
+        await this.#tables.pass(text, timeout, (probe) => this.sendProbe(probe, timeout));
         hasProbed = true;
       }
 
@@ -52,6 +50,10 @@ export class PoolSender {
       if (!this.#tables.holdsBack(text)) return this.#sendNow(client, text, values, timeout, hasProbed);
       client.release();
     }
+  }
+
+  async sendProbe(probe: string, timeout: Timeout): Promise<Rows> {
+    return this.#query(await this.#checkOut(timeout), probe, [], timeout);
   }
 
   async #checkOut(timeout: Timeout): Promise<Pooled> {

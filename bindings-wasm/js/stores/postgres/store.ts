@@ -44,9 +44,11 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
       waiters?.resubscribe();
       throw error;
     });
-  const readSettings = async (signal: AbortSignal) => ({
-    concerns: await database.run("postgres_settings", undefined, sender({ signal }, true)),
-  });
+  const readSettings = async (signal: AbortSignal) => {
+    const concerns = await database.run("postgres_settings", undefined, sender({ signal }, true));
+    await database.probeLeaseTable({ signal });
+    return { concerns };
+  };
 
   const reservable: Reservable = {
     waiters,

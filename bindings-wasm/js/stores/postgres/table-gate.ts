@@ -21,13 +21,16 @@ interface Shared {
   readonly started: number;
 }
 
+/** @internal */
+export const LEASE_TABLE: string = "tenure_v1_lease";
+
 /** The age in ms at which a probe is overdue. The server waits for 500 ms at most. */
 const OVERDUE = 1_000;
 
 /** The tables that must pass a probe before a client uses them again. @internal */
 export class TableGate {
   /** A new client has doubts too, because short-lived processes would otherwise each leave a backend behind. */
-  readonly #doubts = new Set(["tenure_v1_lease"]);
+  readonly #doubts = new Set([LEASE_TABLE]);
   readonly #probes = new Map<string, Shared>();
   /** Whether no probe has been sent yet. */
   #isNew = true;
