@@ -145,7 +145,7 @@ tenure_lock_status tenure_lock_init(tenure_lock *lock, const tenure_lock_options
 tenure_lock_status tenure_lock_acquire(tenure_lock *lock, uint32_t wait_ms, uint32_t timeout_ms);
 
 // Renews the lease when that is due, or continues an acquire or a release. Call it at least five
-// times per attempt timeout, which is every second by default.
+// times per attempt timeout, so once a second by default, and five times during a shorter wait.
 //
 // Returns OK only if the lock is held and the work may continue. While the result is OK or PENDING, it
 // blocks until that changes or `timeout_ms` has passed. With any other result it returns at once.

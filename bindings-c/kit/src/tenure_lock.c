@@ -37,7 +37,7 @@
 // A program that stays away for this part of the TTL can lose its lease on a healthy server.
 #define FATAL_ABSENCES_PER_TTL 4
 
-#define CALLED_TOO_LATE "the program called too late: call the kit at least five times per attempt timeout"
+#define CALLED_TOO_LATE "the program called too late: call the kit at least five times per attempt timeout or wait"
 #define NOT_CONFIRMED "the server did not confirm the release, so a lease may stay until it expires"
 
 // What the program has asked for.
@@ -276,6 +276,12 @@ static bool exchange(tenure_lock *lock, uint32_t timeout_ms) {
 
 // Late calls
 
+// Returns the time that a request has. A wait that is shorter than the attempt timeout limits it.
+static uint64_t request_time(const tenure_lock *lock) {
+    bool has_wait = lock->claim == CLAIM_ACQUIRING && lock->wait_until > lock->acquire_start;
+    return smaller(attempt_timeout(lock), has_wait ? lock->wait_until - lock->acquire_start : TENURE_NEVER);
+}
+
 // Does the I/O that has waited for this call, and notes how long the program was away. That comes before
 // any poll, which would time out a reply that has arrived.
 static void begin_call(tenure_lock *lock) {
@@ -283,7 +289,7 @@ static void begin_call(tenure_lock *lock) {
     lock->absence = time > lock->last_return ? time - lock->last_return : 0;
 
     bool was_link_ready = exchange(lock, 0);
-    lock->has_kept_link_waiting = was_link_ready && lock->absence * CALLS_PER_ATTEMPT > attempt_timeout(lock);
+    lock->has_kept_link_waiting = was_link_ready && lock->absence * CALLS_PER_ATTEMPT > request_time(lock);
 }
 
 // From here on, the program's absence explains no failure.
