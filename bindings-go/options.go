@@ -93,6 +93,9 @@ func AttemptTimeout(d time.Duration) Option {
 // Timeout limits the wait for the lock, but not the work. The error is then [ErrBusy], or the
 // store's if that was the obstacle. By default only the context ends the wait, even while the store
 // is unreachable.
+//
+// If only another waiter's reservation has kept it from a free lock, the wait ends with one try,
+// which adds a round trip and at most 1 s.
 func Timeout(d time.Duration) Option {
 	return option(func(s *settings) error {
 		if d < time.Millisecond {

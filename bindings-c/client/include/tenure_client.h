@@ -466,6 +466,9 @@ tenure_client_status tenure_client_canceller_close(tenure_client_canceller cance
 // waits without a limit, even while the store is unreachable. Returns TENURE_CLIENT_BUSY if the lock
 // stays held, and TENURE_CLIENT_CANCELLED if the canceller in `options` is cancelled first. After
 // any error there is nothing to release.
+//
+// If only another waiter's reservation has kept it from a free lock, the wait ends with one try,
+// which adds a round trip and at most 1 s.
 tenure_client_status tenure_client_acquire(tenure_client_store store,
                                            const char *name,
                                            size_t name_length,

@@ -32,6 +32,9 @@ use crate::{
 /// waits without a limit, even while the store is unreachable. Returns TENURE_CLIENT_BUSY if the lock
 /// stays held, and TENURE_CLIENT_CANCELLED if the canceller in `options` is cancelled first. After
 /// any error there is nothing to release.
+///
+/// If only another waiter's reservation has kept it from a free lock, the wait ends with one try,
+/// which adds a round trip and at most 1 s.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_acquire(
     store: tenure_client_store,

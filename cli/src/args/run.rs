@@ -62,7 +62,7 @@ pub(crate) struct Waiting {
     /// Wait at most this long for the lock, and for a store that is not up yet
     ///
     /// 0 means --no-wait. Without this option, tenure waits for the lock as long as necessary, but
-    /// fails at once if it cannot connect to the store.
+    /// fails at once if it cannot connect to the store. A last try for a free lock can add up to 1 s.
     #[arg(short = 'w', long, visible_alias = "timeout", value_name = "DUR", help_heading = "Waiting",
           value_parser = duration::parse_or_zero, allow_hyphen_values = true,
           conflicts_with = "no_wait", overrides_with = "wait")]
