@@ -205,7 +205,8 @@ test("PostgreSQL: a pool of one connection serves locks while the table of recor
   const replies = [await app.renew("Alice", grant), await app.acquire("Bob"), await app.release("Alice")];
   assert.deepEqual(replies.map(outcome), ["renewed", "busy", "released"]);
   await until(() => app.errors.length === 2);
-  for (const { message } of app.errors) assert.match(message, /^a holder was not .*( in time|tenure_v1_holder is locked)/);
+  for (const { message } of app.errors)
+    assert.match(message, /^a holder was not .*( in time|tenure_v1_holder is locked)/);
 });
 
 test("PostgreSQL: a grant or a prune erases a crashed tab's name, and a list is one query", limit, async () => {
