@@ -375,10 +375,10 @@ static void a_wait_begins_after_the_pause(void) {
     CHECK(first.host.now_ms >= 94 + 400 * 7 / 8 && first.host.now_ms <= 125 + 400);
 }
 
-// Acquires with `first`, and lets `period_ms` pass between the calls. A reply always arrives before the
+// Tries once with `first`, and lets `period_ms` pass between the calls. A reply always arrives before the
 // next call. Returns the result.
-static tenure_lock_status acquire_with_calls_every(uint32_t wait_ms, uint32_t period_ms) {
-    tenure_lock_status status = tenure_lock_acquire(&first.lock, wait_ms, 0);
+static tenure_lock_status try_with_calls_every(uint32_t period_ms) {
+    tenure_lock_status status = tenure_lock_acquire(&first.lock, 0, 0);
     while (status == TENURE_LOCK_PENDING) {
         if (first.host.is_open) {
             faulty_host_await_reply(&first.host);
@@ -393,17 +393,23 @@ static void rare_calls_are_blamed_on_the_program(void) {
     const uint32_t periods[] = {ATTEMPT / 2, ATTEMPT, 10 * ATTEMPT};
     for (size_t index = 0; index < sizeof periods / sizeof *periods; index++) {
         start(&first, "rare calls");
-        CHECK(acquire_with_calls_every(0, periods[index]) == TENURE_LOCK_FAILED);
+        CHECK(try_with_calls_every(periods[index]) == TENURE_LOCK_FAILED);
         CHECK(has_ever_logged(&first, "called too late") && !has_ever_logged(&first, "Redis"));
     }
 
     // A short wait leaves a request less time than the attempt timeout.
-    start(&first, "rare calls");
-    CHECK(acquire_with_calls_every(ATTEMPT / 10, ATTEMPT / 15) == TENURE_LOCK_FAILED);
+    tenure_lock *lock = start(&first, "rare calls");
+    CHECK(tenure_lock_acquire(lock, ATTEMPT / 10, 0) == TENURE_LOCK_PENDING);
+    while (!first.host.is_open) {
+        CHECK(tenure_lock_service(lock, 0) == TENURE_LOCK_PENDING);
+    }
+    faulty_host_await_reply(&first.host);
+    first.host.now_ms += ATTEMPT / 10;
+    CHECK(tenure_lock_service(lock, FOREVER) == TENURE_LOCK_FAILED);
     CHECK(has_ever_logged(&first, "called too late") && !has_ever_logged(&first, "Redis"));
 
     // The connect finishes while the program is away.
-    tenure_lock *lock = start(&first, "rare calls");
+    lock = start(&first, "rare calls");
     first.host.stalls_per_thousand = 1000;
     CHECK(tenure_lock_acquire(lock, FOREVER, 0) == TENURE_LOCK_PENDING);
     first.host.stalls_per_thousand = 0;
@@ -429,7 +435,7 @@ static void an_outage_is_blamed_on_the_server(bool *fault, const char *message) 
     for (size_t index = 0; index < sizeof periods / sizeof *periods; index++) {
         start(&first, "outage");
         *fault = true;
-        CHECK(acquire_with_calls_every(0, periods[index]) == TENURE_LOCK_FAILED);
+        CHECK(try_with_calls_every(periods[index]) == TENURE_LOCK_FAILED);
         CHECK(has_ever_logged(&first, message) && !has_ever_logged(&first, "called too late"));
     }
 }
