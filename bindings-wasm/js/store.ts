@@ -40,7 +40,7 @@ export interface Store {
    * holder still relies on it.
    */
   ask(call: Call): Promise<Reply>;
-  /** Set if the store refuses some names for good. Returns why it refuses this one. @internal */
+  /** Set if some names are invalid on this store. Returns why this one is invalid. @internal */
   readonly nameFault?: (lock: string) => string | undefined;
   /** Set if the store can hold elections. @internal */
   readonly leaders?: Leaders;

@@ -155,7 +155,7 @@ impl<H: Host, B: Backend + Clone> Client<H, B> {
 
     /// Waits until the calls of this client and its clones have ended and released their locks, for
     /// at most `timeout`. Returns `false` if the time ran out first, as when the store is
-    /// unreachable. A release that is refused for good counts as ended. A lock that is left behind
+    /// unreachable. A release that fails permanently counts as ended. A lock that is left behind
     /// expires with its TTL.
     ///
     /// Await it before `main` returns, and before you close the pool: a runtime that shuts down
