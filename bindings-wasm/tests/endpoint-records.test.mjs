@@ -15,7 +15,8 @@ import { TOKEN, bridge } from "./redis-bridge.mjs";
 import { command, startCluster, startPostgres, startRedis } from "./servers.mjs";
 
 const limit = { timeout: 120_000 };
-const poolAt = (url) => new pg.Pool({ connectionString: url, allowExitOnIdle: true }).on("error", () => {});
+// These pools outlive their servers, and an idle connection that ends would otherwise be an uncaught error.
+const poolAt = (url, max) => new pg.Pool({ connectionString: url, allowExitOnIdle: true, max }).on("error", () => {});
 const [database, server, cluster] = await Promise.all([startPostgres(), startRedis(), startCluster()]);
 const [owner, rest] = [poolAt(database.url), await bridge(server.port)];
 await postgres(owner).init();
@@ -197,7 +198,7 @@ test("Redis: one odd value or forbidden key fails no list, and is observed as by
 });
 
 test("PostgreSQL: a pool of one connection serves locks while the table of records is locked", limit, async (t) => {
-  const single = new pg.Pool({ connectionString: database.url, allowExitOnIdle: true, max: 1 });
+  const single = poolAt(database.url, 1);
   const [app, blocker] = [site(postgres(single, quiet), "blocked"), await owner.connect()];
   t.after(() => blocker.query("ROLLBACK").then(() => blocker.release()));
   await blocker.query("BEGIN; LOCK tenure_v1_holder");
