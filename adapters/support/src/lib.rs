@@ -51,4 +51,6 @@ pub use reconnect::{Connector, Reconnecting};
 pub use server_text::server_text;
 #[cfg(unix)]
 pub use signals::BlockedSignals;
+#[doc(hidden)]
+pub use waiters::LISTEN_LINGER;
 pub use waiters::{WaiterGuard, Waiters};

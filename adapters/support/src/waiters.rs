@@ -1,19 +1,38 @@
 //! Routes a store's wake-ups to the waiters in this process.
 
-use std::{borrow::Borrow, fmt, hash::Hash, sync::Mutex};
+use std::{
+    borrow::Borrow,
+    fmt,
+    hash::Hash,
+    sync::{Mutex, MutexGuard},
+    time::Duration,
+};
 
 use foldhash::HashMap;
 use tenure_core::Nonce;
 use tenure_store::Notices;
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 
 use crate::locked;
+
+/// How long a store keeps its subscription after its last waiter, in case another one follows.
+#[doc(hidden)]
+pub const LISTEN_LINGER: Duration = Duration::from_secs(2);
 
 /// The local waiters of a store that has one subscription for all locks, by the key of the wake-up
 /// that each expects. Each waiter may carry a state `T`.
 ///
 /// A wake-up's key is only looked up and never stored, so a server cannot make the registry grow.
 /// Waiters are notified after the registry is unlocked, so a notification may call back into it.
-pub struct Waiters<K, T = ()>(Mutex<HashMap<K, Vec<Waiter<T>>>>);
+pub struct Waiters<K, T = ()> {
+    by_key: Mutex<HashMap<K, Vec<Waiter<T>>>>,
+    /// When the last waiter left. It is only used while `by_key` is locked.
+    emptied_at: Mutex<Option<Instant>>,
+    emptied: Notify,
+}
 
 /// Removes its waiter when it is dropped, unless [`keep`](Self::keep) was called. It covers a
 /// request that fails or is cancelled before the subscription is confirmed.
@@ -58,7 +77,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         T: Default,
     {
         let notices = notices.clone();
-        let mut by_key = locked(&self.0);
+        let mut by_key = locked(&self.by_key);
         let waiting = by_key.entry(key.to_owned()).or_default();
         match waiting.iter_mut().find(|waiter| waiter.nonce == nonce) {
             Some(waiter) => waiter.notices = notices,
@@ -83,11 +102,12 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
-        let mut by_key = locked(&self.0);
+        let mut by_key = locked(&self.by_key);
         let Some(waiting) = by_key.get_mut(key) else { return };
         let removed = waiting.extract_if(.., |waiter| waiter.nonce == nonce).next();
         if waiting.is_empty() {
-            by_key.remove(key);
+            self.remove_key(by_key, key);
+            return;
         }
         drop(by_key);
         if removed.is_some_and(|waiter| waiter.woken) {
@@ -102,7 +122,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         K: Borrow<Q>,
     {
         // The first waiter is skipped here, because it is woken below. `hint` sends a wake-up.
-        let reserver = locked(&self.0).get(key).and_then(|waiting| {
+        let reserver = locked(&self.by_key).get(key).and_then(|waiting| {
             let reserver = waiting.iter().skip(1).find(|waiter| waiter.reserves)?;
             Some(reserver.notices.clone())
         });
@@ -111,7 +131,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         }
 
         // Wake the first waiter, and move it to the back.
-        let woken = locked(&self.0).get_mut(key).and_then(|waiting| {
+        let woken = locked(&self.by_key).get_mut(key).and_then(|waiting| {
             waiting.first_mut()?.woken = true;
             waiting.rotate_left(1);
             Some(waiting.last()?.notices.clone())
@@ -127,7 +147,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
-        let mut by_key = locked(&self.0);
+        let mut by_key = locked(&self.by_key);
         let candidates = by_key.get_mut(key).into_iter().flatten().filter(|it| it.id().is_some());
         if let Some(oldest) = candidates.min_by_key(|waiter| waiter.arrival)
             && oldest.id() == Some(id)
@@ -141,7 +161,7 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
-        let by_key = locked(&self.0);
+        let by_key = locked(&self.by_key);
         by_key.get(key).into_iter().flatten().any(|it| it.reserves && it.id() == Some(id))
     }
 
@@ -155,14 +175,14 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
             waiter.notices.clone()
         };
         let woken: Vec<_> =
-            locked(&self.0).get_mut(key).into_iter().flatten().map(updated).collect();
+            locked(&self.by_key).get_mut(key).into_iter().flatten().map(updated).collect();
         woken.iter().for_each(Notices::hint);
     }
 
     /// Wakes every waiter, after a reconnect during which wake-ups may have been missed.
     pub fn wake_all(&self) {
         let woken: Vec<_> =
-            locked(&self.0).values().flatten().map(|waiter| waiter.notices.clone()).collect();
+            locked(&self.by_key).values().flatten().map(|waiter| waiter.notices.clone()).collect();
         woken.iter().for_each(Notices::hint);
     }
 
@@ -175,9 +195,9 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
-        let mut by_key = locked(&self.0);
+        let by_key = locked(&self.by_key);
         let value = read(&by_key.get(key)?.first()?.state)?;
-        by_key.remove(key);
+        self.remove_key(by_key, key);
         Some(value)
     }
 
@@ -187,25 +207,69 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     where
         K: Borrow<Q>,
     {
-        locked(&self.0).contains_key(key)
+        locked(&self.by_key).contains_key(key)
     }
 
     /// Returns whether nobody waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        locked(&self.0).is_empty()
+        locked(&self.by_key).is_empty()
+    }
+
+    /// Returns once nobody has waited for `period` without interruption, counted from this call at
+    /// the earliest. It sets no timer while somebody waits.
+    ///
+    /// A waiter may arrive at any moment afterwards, also before the caller has acted on the result.
+    #[doc(hidden)]
+    pub async fn idle_for(&self, period: Duration) {
+        let called = Instant::now();
+        loop {
+            // Created before the look, so that it also hears of a waiter that leaves right after it.
+            let emptied = self.emptied.notified();
+            match self.idle_time_since(called) {
+                None => emptied.await,
+                Some(idle) if idle < period => sleep(period.saturating_sub(idle)).await,
+                Some(_) => return,
+            }
+        }
+    }
+
+    /// Returns how long nobody has waited since `start`, or `None` if somebody waits.
+    fn idle_time_since(&self, start: Instant) -> Option<Duration> {
+        let by_key = locked(&self.by_key);
+        if !by_key.is_empty() {
+            return None;
+        }
+        let emptied_at = locked(&self.emptied_at).unwrap_or(start);
+        Some(emptied_at.max(start).elapsed())
+    }
+
+    /// Removes the waiters of `key`, unlocks the registry, and tells `idle_for` if it is now empty.
+    fn remove_key<Q: Hash + Eq + ?Sized>(
+        &self,
+        mut by_key: MutexGuard<'_, HashMap<K, Vec<Waiter<T>>>>,
+        key: &Q,
+    ) where
+        K: Borrow<Q>,
+    {
+        by_key.remove(key);
+        if by_key.is_empty() {
+            *locked(&self.emptied_at) = Some(Instant::now());
+            drop(by_key);
+            self.emptied.notify_waiters();
+        }
     }
 }
 
 impl<K, T> Default for Waiters<K, T> {
     fn default() -> Self {
-        Self(Mutex::default())
+        Self { by_key: Mutex::default(), emptied_at: Mutex::default(), emptied: Notify::new() }
     }
 }
 
 impl<K, T> fmt::Debug for Waiters<K, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Waiters({} keys)", locked(&self.0).len())
+        write!(f, "Waiters({} keys)", locked(&self.by_key).len())
     }
 }
 
@@ -297,5 +361,50 @@ mod tests {
         assert_eq!(woken(), [1, 1, 0]);
         assert_eq!(waiters.take_if(&7, |state| *state), Some(42));
         assert!(waiters.is_empty());
+    }
+
+    /// Returns how long `idle_for(LISTEN_LINGER)` takes while `meanwhile` runs.
+    async fn time_until_idle(waiters: &Waiters<u8>, meanwhile: impl Future<Output = ()>) -> u64 {
+        let start = Instant::now();
+        let idle = async {
+            waiters.idle_for(LISTEN_LINGER).await;
+            start.elapsed().as_secs()
+        };
+        tokio::join!(idle, meanwhile).0
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_time_counts_from_the_call_at_the_earliest() {
+        let waiters = Waiters::<u8>::default();
+        assert_eq!(time_until_idle(&waiters, async {}).await, 2);
+
+        drop(waiters.add(&7, NONCES[0], &counted().0[0]));
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(time_until_idle(&waiters, async {}).await, 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_time_counts_from_the_last_waiter() {
+        let waiters = Waiters::<u8>::default();
+        let (notices, _) = counted();
+        waiters.add(&7, NONCES[0], &notices[0]).keep();
+        waiters.add(&8, NONCES[1], &notices[1]).keep();
+        let leaving = async {
+            sleep(Duration::from_secs(5)).await;
+            waiters.remove(&7, NONCES[0]);
+            sleep(Duration::from_secs(6)).await;
+            waiters.take_if(&8, |()| Some(()));
+        };
+        assert_eq!(time_until_idle(&waiters, leaving).await, 13);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_waiter_that_came_and_went_restarts_the_idle_time() {
+        let waiters = Waiters::<u8>::default();
+        let passing = async {
+            sleep(Duration::from_secs(1)).await;
+            drop(waiters.add(&7, NONCES[0], &counted().0[0]));
+        };
+        assert_eq!(time_until_idle(&waiters, passing).await, 3);
     }
 }
