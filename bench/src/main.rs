@@ -3,6 +3,7 @@
 
 mod delay;
 mod raw;
+mod spread;
 
 use std::{
     env,
@@ -17,7 +18,7 @@ use tenure::{Lock, redis::RedisStore};
 use tenure_lite::{Locks, Redis, RedisOptions, Tcp, Tokio};
 use tokio::runtime::{Builder, Handle};
 
-use crate::raw::RawLock;
+use crate::{raw::RawLock, spread::spread};
 
 /// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
@@ -149,12 +150,6 @@ impl Client {
         }
         Ok(())
     }
-}
-
-/// Returns the minimum, the median and the maximum.
-fn spread(mut figures: [f64; ROUNDS]) -> [f64; 3] {
-    figures.sort_by(f64::total_cmp);
-    [0, ROUNDS / 2, ROUNDS - 1].map(|index| figures[index])
 }
 
 fn cpu_time() -> Result<Duration> {
