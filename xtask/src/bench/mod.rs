@@ -2,6 +2,7 @@
 
 mod budget_tables;
 mod command;
+mod disk_postgres;
 mod origin;
 pub(crate) mod page;
 mod round_trips;
@@ -9,7 +10,9 @@ mod round_trips;
 use std::{collections::BTreeSet, fs, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
+use tenure_servers::url;
 
+use self::disk_postgres::DiskPostgres;
 use crate::{
     firmware, lite, python,
     report::{self, Report},
@@ -35,6 +38,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("overload", &["postgres"], |figures| {
         as_text(figures, |text| on_server("postgres", "overload", text))
     }),
+    ("fleet", &["redis", "postgres"], fleet),
     ("javascript", &["redis"], in_node),
     ("fenced", &["postgres"], fenced),
     ("downloads", &[], downloads),
@@ -119,6 +123,32 @@ fn program(name: &str) -> Command {
 fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
     record(program(name).env("TENURE_STORE", url), printed)
+}
+
+/// Measures many clients on unrelated locks, beside others that wait or have waited.
+fn fleet(printed: &mut String) -> Result<()> {
+    printed.push_str("| | clients | waiters | pairs/s | of the bare lock | least to most ");
+    printed.push_str("| server's CPU per pair | with the bare lock |\n");
+    printed.push_str("|---|---|---|---|---|---|---|---|\n");
+    fleet_rows("rates", printed)?;
+
+    printed.push_str("\n| | idle clients | server's CPU per pair, without them | beside them ");
+    printed.push_str("| ratio | least to most |\n");
+    printed.push_str("|---|---|---|---|---|---|\n");
+    fleet_rows("idle", printed)
+}
+
+/// Runs one mode of the program `fleet` on Redis, and on a PostgreSQL with real flushes.
+fn fleet_rows(mode: &str, printed: &mut String) -> Result<()> {
+    let mut run_on = |title: &str, url: &str, pid: u32| {
+        record(program("fleet").args([mode, title, url, &pid.to_string()]), printed)
+    };
+
+    let (redis, redis_url) = servers::start("redis")?;
+    let postgres = DiskPostgres::start(&[("max_connections", "300")])?;
+
+    run_on("Redis", &redis_url, redis.pid())?;
+    run_on("PostgreSQL", &url("postgres", &[postgres.server.port()]), postgres.server.pid())
 }
 
 /// Compares the npm package with two other libraries, in one process and on one Redis.
