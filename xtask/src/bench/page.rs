@@ -86,6 +86,20 @@ const HEADLINES: &[Headline] = &[
         unit: "hand-offs a second",
     },
     Headline {
+        title: "32 clients on PostgreSQL, beside 32 that wait for other locks",
+        benchmark: "fleet",
+        row: "PostgreSQL | 32 | 32",
+        column: "of the bare lock",
+        unit: "times a plain upsert's rate",
+    },
+    Headline {
+        title: "PostgreSQL's CPU time, beside 80 idle clients that once waited",
+        benchmark: "fleet",
+        row: "PostgreSQL | 80",
+        column: "ratio",
+        unit: "times that without them",
+    },
+    Headline {
         title: "A semaphore on Redis, among eight clients",
         benchmark: "sharing",
         row: "Semaphore, times redis-semaphore's rate",
