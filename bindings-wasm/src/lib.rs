@@ -34,6 +34,8 @@ mod js;
 mod leaders;
 #[cfg(feature = "lease")]
 mod machine;
+#[cfg(feature = "postgres")]
+mod marks;
 #[cfg(feature = "lease")]
 mod period;
 #[cfg(any(feature = "postgres", feature = "redis"))]

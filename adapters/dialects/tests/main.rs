@@ -4,6 +4,7 @@ extern crate alloc;
 
 mod endpoint;
 mod fenced;
+mod marks;
 #[cfg(feature = "pauses")]
 mod pauses;
 mod permits;

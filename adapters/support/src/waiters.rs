@@ -210,6 +210,15 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
         locked(&self.by_key).contains_key(key)
     }
 
+    /// Returns the keys that have a waiter.
+    #[doc(hidden)]
+    pub fn keys<C: FromIterator<K>>(&self) -> C
+    where
+        K: Copy,
+    {
+        locked(&self.by_key).keys().copied().collect()
+    }
+
     /// Returns whether nobody waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {

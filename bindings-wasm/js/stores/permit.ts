@@ -12,12 +12,14 @@ export interface PermitBackend extends Pick<Store, "waiting" | "quantum"> {
   readonly waiters: Waiters | undefined;
   /** Returns the message that announces a lock's release. */
   payload(lock: string): string;
+  /** Called after a `watch`, for a store whose releases announce themselves only if they are asked to. */
+  mark?(call: Call): Promise<void> | undefined;
   /** Executes an `acquire`, `renew` or `release`. */
   send(call: Call, permit: PermitState): Promise<PermitReply>;
 }
 
 export function openPermit(backend: PermitBackend, name: string, limit: number, first: number): PermitStore {
-  const { waiters, payload, send, ...profile } = backend;
+  const { waiters, payload, mark, send, ...profile } = backend;
   /** The first grant for each nonce. */
   const grants = new Map<Nonce, PermitReply>();
   let holdsQueue = false;
@@ -43,7 +45,11 @@ export function openPermit(backend: PermitBackend, name: string, limit: number, 
     async ask(call) {
       const { kind, nonce } = call.request;
       ({ hint } = call);
-      if (kind === "watch") return (watch(call), { kind: "watching" });
+      if (kind === "watch") {
+        watch(call);
+        if (mark) await mark(call);
+        return { kind: "watching" };
+      }
       if (kind === "acquire") waiters?.listen();
       const answer = await send(call, state(nonce));
       if (kind === "renew" && answer.reply.kind === "gone") broken = call;

@@ -20,7 +20,7 @@ use crate::sql::{Answer, Cell, Conversation, DialectError, Key, Statement, Step,
 pub const STATEMENTS: &[&str] = &[ACQUIRE_MANY, RENEW_MANY, RELEASE_MANY];
 
 const ACQUIRE_MANY: &str = compact!(include_str!("acquire_many.sql"));
-const RELEASE_MANY: &str = include_str!("release_many.sql");
+const RELEASE_MANY: &str = compact!(include_str!("release_many.sql"));
 
 /// An encoded acquire: the lock's key, the nonce, the TTL in microseconds, and the offset and length
 /// of the name.

@@ -20,7 +20,7 @@ pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 const ACQUIRE: &str =
     compact!(concat!("WITH reserved AS (SELECT WHERE false),\n", include_str!("acquire.sql")));
 pub(super) const RENEW: &str = include_str!("renew.sql");
-pub(super) const RELEASE: &str = include_str!("release.sql");
+pub(super) const RELEASE: &str = compact!(include_str!("release.sql"));
 const INSPECT: &str = on_primary!(include_str!("inspect.sql"));
 const INSPECT_OWN: &str = compact!(include_str!("inspect_own.sql"));
 

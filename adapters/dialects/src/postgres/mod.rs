@@ -78,6 +78,8 @@ mod layout;
 pub mod leader;
 pub mod lease;
 #[doc(hidden)]
+pub mod marks;
+#[doc(hidden)]
 pub mod page;
 pub mod permit;
 pub mod prune;

@@ -8,7 +8,11 @@ WITH limits AS MATERIALIZED (
     WHERE lease.nonce = $6::bytea AND lease.key = ANY (ARRAY(
         SELECT sha256($1 || convert_to('~slot~' || number, 'UTF8')) FROM generate_series($4::bigint, $5::bigint) AS number
     ))
-    RETURNING pg_notify('tenure_v1', encode(lease.key, 'hex'))
+    -- It notifies as release.sql does, but nobody reserves a slot.
+    RETURNING CASE WHEN
+        NOT pg_try_advisory_xact_lock(1413828181,
+            ('x' || encode(sha256(decode(split_part(lease.name, '~', 1), 'escape')), 'hex'))::bit(10)::integer)
+    THEN pg_notify('tenure_v1', encode(lease.key, 'hex'))::text END
 )
 -- A join could leave out the reader if the slot is gone.
 SELECT 1::bigint FROM reader WHERE released * (SELECT count(*) FROM slot) > 0

@@ -9,7 +9,14 @@ WITH asked AS MATERIALIZED (
 ), freed AS (
     UPDATE tenure_v1_lease AS lease SET nonce = NULL, expires_at = '-infinity'
     FROM held WHERE lease.ctid = held.address
-    RETURNING held.place, pg_notify('tenure_v1', encode(lease.key, 'hex'))::text
+    -- It notifies as release.sql does.
+    RETURNING held.place, CASE WHEN
+        NOT pg_try_advisory_xact_lock(1413828181,
+            ('x' || encode(sha256(decode(split_part(lease.name, '~', 1), 'escape')), 'hex'))::bit(10)::integer)
+        OR EXISTS (
+            SELECT FROM tenure_v1_lease WHERE key = set_byte(lease.key, 31, get_byte(lease.key, 31) # 1)
+                AND token >= lease.token - 1 AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
+    THEN pg_notify('tenure_v1', encode(lease.key, 'hex'))::text END
 )
 SELECT string_agg(CASE WHEN place IN (SELECT place FROM freed) THEN '1' ELSE coalesce((
     SELECT '0' FROM tenure_v1_lease WHERE key = asked.key AND nonce = asked.nonce

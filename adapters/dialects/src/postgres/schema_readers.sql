@@ -76,7 +76,15 @@ BEGIN
         expires_at = coalesce(timestamptz 'epoch' + expiry * interval '1 microsecond', '-infinity')
     WHERE key = lock_key;
     IF expiry IS NULL OR (list.size >= 128 AND entry = '') THEN
-        PERFORM pg_notify('tenure_v1', encode(lock_key, 'hex'));
+        -- It notifies if a waiter has marked the lock with an advisory lock, or has reserved it.
+        PERFORM CASE WHEN
+            NOT pg_try_advisory_xact_lock(1413828181,
+                ('x' || encode(sha256(decode(split_part(lease.name, '~', 1), 'escape')), 'hex'))::bit(10)::integer)
+            OR EXISTS (
+                SELECT FROM tenure_v1_lease WHERE key = set_byte(lease.key, 31, get_byte(lease.key, 31) # 1)
+                    AND token >= lease.token - 1 AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
+        THEN pg_notify('tenure_v1', encode(lock_key, 'hex'))::text END
+        FROM tenure_v1_lease AS lease WHERE key = lock_key;
     END IF;
     RETURN NEXT;
 END

@@ -4,7 +4,8 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{
-    Leader, PermitRequest, ReadToken, Refusal, Reply, RequestKind, Role, StaleToken, Token, Waiting,
+    Leader, PermitReply, PermitRequest, ReadToken, Refusal, Reply, RequestKind, Role, StaleToken,
+    Token, Waiting,
 };
 use tenure_dialects::{
     postgres::{
@@ -20,14 +21,16 @@ use tenure_store::{
     StoreError, Unanswered,
 };
 use tenure_support::{
-    WaiterGuard,
     admission::{LeaseConnection as _, ROW_TIMEOUT, Scheduler},
     reservations::{self, Reservable},
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
 };
 
-use super::connection::{Connection, LeaseConnector, Waiter};
+use super::{
+    connection::{Connection, LeaseConnector},
+    wakeups::{Wait, Waiter, key_of},
+};
 use crate::{acquire_limit::AcquireLimit, self_check::TokenCounter};
 
 /// The most shared acquires and cancellations in flight. Each takes a commit of its own, and renewals
@@ -71,13 +74,19 @@ impl Backend {
         let lock = call.lock.as_bytes();
         // These futures are boxed, so that they do not enlarge that of an exclusive request.
         if self.is_watch(call.request) {
-            Box::pin(self.watch(&[(Key::of(lock), waiter)], call)).await
-        } else if waiter == Waiter::Reader {
+            return Box::pin(self.watch(&[(Key::of(lock), waiter)], call)).await;
+        }
+        let reply = if waiter == Waiter::Reader {
             let start = |row_timeout| shared::start(lock, call.request, row_timeout);
             Box::pin(self.send_unbatched(call, start)).await
         } else {
             self.scheduler.execute(call).await
+        };
+
+        if let RequestKind::Release { .. } = call.request {
+            self.connector().wakeups.released(call.lock, Role::Lock);
         }
+        reply
     }
 
     /// Sends a request that locks the row of a reader list or of a reservation.
@@ -103,6 +112,22 @@ impl Backend {
         reply
     }
 
+    /// Sends a permit's request, and repeats it until it has a reply.
+    async fn send_permit(
+        &self,
+        call: Call<'_>,
+        request: PermitRequest,
+    ) -> Result<PermitReply, StoreError> {
+        let mut repeats = 0;
+        loop {
+            let start = |timeout| permit::start(call.lock.as_bytes(), request, timeout, repeats);
+            match self.send_unbatched(call, start).await? {
+                Some(reply) => return Ok(reply),
+                None => repeats += 1,
+            }
+        }
+    }
+
     /// Returns whether `request` starts or ends wake-ups. Behind a pooler, none can be started.
     fn is_watch(&self, request: RequestKind) -> bool {
         matches!(request, RequestKind::Unwatch { .. })
@@ -111,22 +136,17 @@ impl Backend {
 
     /// Executes a `Watch` or an `Unwatch` for a waiter that the release of any of `keys` wakes.
     async fn watch(&self, keys: &[(Key, Waiter)], call: Call<'_>) -> Result<Reply, StoreError> {
-        let waiters = &self.connector().waiters;
-        let nonce = call.request.nonce();
+        let wakeups = &self.connector().wakeups;
+        let wait = Wait { lock: call.lock, keys, nonce: call.request.nonce() };
         if let RequestKind::Unwatch { .. } = call.request {
-            for key in keys {
-                waiters.remove(key, nonce);
-            }
+            wakeups.remove(wait);
             return Ok(Reply::Released);
         }
 
-        let added: Vec<_> = keys.iter().map(|key| waiters.add(key, nonce, call.notices)).collect();
-        let connection = self.scheduler.connection().get(call.time_left).await?;
-        let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
-        let unanswered = Unanswered::new(time_left, || connection.discard());
-        connection.listen().await?;
-        unanswered.over();
-        added.into_iter().for_each(WaiterGuard::keep);
+        // If the session is silent, the waiter's next poll finds that out.
+        let added = wakeups.add(wait, &call);
+        self.scheduler.connection().get(call.time_left).await?.listen(wakeups).await?;
+        added.keep();
         Ok(Reply::Watching)
     }
 }
@@ -142,7 +162,8 @@ impl LeaseBackend for Backend {
             return self.execute_as(Waiter::Writer, call).await;
         };
         let key = (Key::of(call.lock.as_bytes()), Waiter::Writer);
-        let execute = reservations::execute(self, &self.connector().waiters, &key, call, seniority);
+        let waiters = &self.connector().wakeups.by_key;
+        let execute = reservations::execute(self, waiters, &key, call, seniority);
         Ok(Box::pin(execute).await?.reply)
     }
 
@@ -199,22 +220,21 @@ impl Reservable for Backend {
 impl Permits for Backend {
     fn execute_permit<'a>(&'a self, call: Call<'a>, request: PermitRequest) -> PermitFuture<'a> {
         Box::pin(async move {
-            let lock = call.lock.as_bytes();
             if self.is_watch(call.request) {
                 let others = [Role::Lock, Role::Turnstile, Role::Queue(request.limit)];
                 let roles = (0..request.limit).map(Role::Slot).chain(others);
-                let key = |role: Role| Key::of(&[lock, role.to_string().as_bytes()].concat());
-                let keys: Vec<_> = roles.map(|role| (key(role), Waiter::Reader)).collect();
+                let keys: Vec<_> =
+                    roles.map(|role| (key_of(call.lock, role), Waiter::Reader)).collect();
                 return self.watch(&keys, call).await.map(Into::into);
             }
-            let mut repeats = 0;
-            loop {
-                let start = |timeout| permit::start(lock, request, timeout, repeats);
-                match self.send_unbatched(call, start).await? {
-                    Some(reply) => return Ok(reply),
-                    None => repeats += 1,
-                }
+
+            let reply = self.send_permit(call, request).await;
+            if let RequestKind::Release { .. } = call.request {
+                let wakeups = &self.connector().wakeups;
+                wakeups.released(call.lock, Role::Lock);
+                wakeups.released(call.lock, Role::Slot(request.first));
             }
+            reply
         })
     }
 }

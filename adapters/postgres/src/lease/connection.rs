@@ -3,32 +3,35 @@
 //! A session is *pinned* if it is proven to keep one backend, that is, one server process. Only
 //! then can it prepare statements, change settings and listen for releases.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use futures_util::future::join3;
 use tenure_core::Reply;
 use tenure_dialects::{
-    postgres::{CHANNEL, batches, lease, permit, reservation, table_lock::Table},
-    sql::{Conversation, Key, Statement, Step},
+    postgres::{batches, lease, permit, reservation, table_lock::Table},
+    sql::{Conversation, Statement, Step},
 };
 use tenure_store::{ConnectError, StoreError, Tenancy};
 use tenure_support::{
-    Connector, Waiters,
+    Connector,
     admission::{LeaseConnection, Operation, ROW_TIMEOUT, Request},
     sql::Rows,
 };
-use tokio::{runtime::Handle, sync::OnceCell};
+use tokio::runtime::Handle;
 use tokio_postgres::error::SqlState;
 
-use super::{batches::execute_batch, table_gate::TableGate};
+use super::{batches::execute_batch, listener::Listener, table_gate::TableGate, wakeups::Wakeups};
 use crate::{
     address::Address,
     backend_info::BackendInfo,
     errors::not_connected,
-    pgpool::is_pgpool,
     pinning::is_soon_pinned,
     self_check::{Checked, self_check},
-    session::{READ_ONLY, Session, SessionListener},
+    session::Session,
 };
 
 /// The settings of a pinned session.
@@ -50,25 +53,18 @@ pub(super) struct LeaseConnector {
     address: Address,
     /// Whether the first connection could not be proven to be pinned.
     pub(super) pooled: bool,
-    pub(super) waiters: Arc<Waiters<(Key, Waiter)>>,
-}
-
-/// The mode in which a lock is waited for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Waiter {
-    Writer,
-    Reader,
+    pub(super) wakeups: Arc<Wakeups>,
 }
 
 /// A session that many requests share, and that may listen for releases.
 pub(super) struct Connection {
-    session: Session,
+    session: Arc<Session>,
     tables: TableGate,
     runtime: Handle,
     /// The session's backend, or `None` unless the session is pinned.
     backend: Option<BackendInfo>,
-    /// Whether it listens, once that has been tried.
-    listening: OnceCell<bool>,
+    /// Started by the first wait on a pinned session.
+    listener: OnceLock<Listener>,
 }
 
 impl LeaseConnector {
@@ -76,19 +72,19 @@ impl LeaseConnector {
     pub(super) async fn open_first(
         address: &Address,
     ) -> Result<(Self, Connection, Checked), ConnectError> {
-        let waiters = Arc::default();
-        let session = Session::open(address, Wakeups(Arc::clone(&waiters))).await;
+        let wakeups = Arc::<Wakeups>::default();
+        let session = Session::open(address, Arc::clone(&wakeups)).await;
         let session = session.map_err(ConnectError::Unreachable)?;
         let checked = self_check(&session, Tenancy::Term).await?;
         let backend = (!checked.pooled).then_some(checked.backend);
         let connection = Connection::set_up(session, backend).await;
-        let connector = Self { address: address.clone(), pooled: checked.pooled, waiters };
+        let connector = Self { address: address.clone(), pooled: checked.pooled, wakeups };
         Ok((connector, connection.map_err(ConnectError::Unreachable)?, checked))
     }
 
     /// Opens a connection that does not listen yet.
     pub(super) async fn open(&self) -> Result<Connection, StoreError> {
-        let session = Session::open(&self.address, Wakeups(Arc::clone(&self.waiters))).await?;
+        let session = Session::open(&self.address, Arc::clone(&self.wakeups)).await?;
         if self.pooled {
             return Connection::set_up(session, None).await;
         }
@@ -105,10 +101,8 @@ impl Connector for LeaseConnector {
 
     async fn connect(&self) -> Result<Connection, StoreError> {
         let connection = self.open().await?;
-        if connection.backend.is_some() && !self.waiters.is_empty() {
-            connection.listen().await?;
-            // Releases may have been missed while no connection was listening.
-            self.waiters.wake_all();
+        if !self.wakeups.is_empty() {
+            connection.start_listener(&self.wakeups, true);
         }
         Ok(connection)
     }
@@ -142,7 +136,7 @@ impl Connection {
             TableGate::open(&session, |_| true).await?
         };
         let runtime = Handle::current();
-        Ok(Self { session, tables, runtime, backend, listening: OnceCell::new() })
+        Ok(Self { session: Arc::new(session), tables, runtime, backend, listener: OnceLock::new() })
     }
 
     /// Runs one of the dialect's operations, unless a table of its first statement is locked.
@@ -165,31 +159,24 @@ impl Connection {
     }
 
     pub(super) fn is_listening(&self) -> bool {
-        self.listening.get() == Some(&true)
+        self.listener.get().is_some_and(Listener::is_listening)
     }
 
-    /// Starts listening for releases, unless it already does or a pooler rules it out. Waiters also poll.
-    pub(super) async fn listen(&self) -> Result<(), StoreError> {
-        const { assert!(matches!(CHANNEL.as_bytes(), b"tenure_v1"), "as in the statement below") };
-        let Some(backend) = self.backend else { return Ok(()) };
-        let listen = || async {
-            let has_asked = self.session.address().is_pgpool.initialized();
-            if (has_asked || backend.is_proxied) && is_pgpool(&self.session).await? {
-                return Ok(false);
-            }
-            match self.session.client().batch_execute("LISTEN tenure_v1").await {
-                // A standby cannot listen. The next connection tries again.
-                Err(error) if error.code() == Some(&READ_ONLY) => {
-                    self.session.discard_soon();
-                    Ok(false)
-                }
-                listening => listening.map(|()| true),
-            }
-        };
-        self.listening.get_or_try_init(listen).await.map(drop).map_err(|error| {
-            self.session.discard();
-            not_connected(self.session.address(), &error)
-        })
+    /// Waits until releases wake the present waiters, as far as this session can arrange that.
+    /// Waiters also poll.
+    pub(super) async fn listen(&self, wakeups: &Arc<Wakeups>) -> Result<(), StoreError> {
+        let revision = *wakeups.revision().borrow();
+        let Some(listener) = self.start_listener(wakeups, false) else { return Ok(()) };
+        listener.serve(revision, &self.session).await
+    }
+
+    /// Returns the session's listener, unless a pooler rules one out.
+    fn start_listener(&self, wakeups: &Arc<Wakeups>, has_gap: bool) -> Option<&Listener> {
+        let backend = self.backend?;
+        Some(self.listener.get_or_init(|| {
+            let session = Arc::clone(&self.session);
+            Listener::start(session, backend, Arc::clone(wakeups), has_gap, &self.runtime)
+        }))
     }
 }
 
@@ -243,17 +230,5 @@ impl LeaseConnection for Connection {
 
     fn runtime(&self) -> &Handle {
         &self.runtime
-    }
-}
-
-/// Wakes one writer and all readers of each lock that is released.
-struct Wakeups(Arc<Waiters<(Key, Waiter)>>);
-
-impl SessionListener for Wakeups {
-    fn notified(&self, payload: &str) {
-        if let Some(key) = Key::from_hex(payload.as_bytes()) {
-            self.0.wake_one(&(key, Waiter::Writer));
-            self.0.wake_with(&(key, Waiter::Reader), |()| {});
-        }
     }
 }

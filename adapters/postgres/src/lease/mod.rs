@@ -3,7 +3,9 @@
 mod backend;
 mod batches;
 mod connection;
+mod listener;
 mod store;
 mod table_gate;
+mod wakeups;
 
 pub use store::PostgresStore;

@@ -31,7 +31,7 @@ pub(crate) async fn together(
     answers.into_iter().skip(fillers.len()).map(|answer| Ok(answer?.reply)).collect()
 }
 
-async fn replies(store: &PostgresStore, requests: &[(&str, RequestKind)]) -> Vec<Reply> {
+pub(crate) async fn replies(store: &PostgresStore, requests: &[(&str, RequestKind)]) -> Vec<Reply> {
     together(store, requests).await.into_iter().map(Result::unwrap).collect()
 }
 

@@ -26,5 +26,6 @@ mod reservations;
 mod scope;
 mod statements;
 mod transaction;
+mod wake_ups;
 
 use tenure_asking as asking;

@@ -1,3 +1,4 @@
+import { derivedName } from "../../access.js";
 import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
@@ -6,11 +7,10 @@ import { type PermitBackend, openPermit } from "../permit.js";
 import { type Reservable, acquireInTurn } from "../reservations.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { hasTimedOut } from "../timeouts.js";
-import { Waiters } from "../waiters.js";
-import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
-import { subscriber } from "./listen.js";
-import { type PostgresJs, postgresJsSubscriber } from "./postgres-js.js";
+import { type PostgresClient, databaseOf } from "./database.js";
+import type { PostgresJs } from "./postgres-js.js";
 import { connectTimeoutOf, timeoutWarning } from "./timeouts.js";
+import { wakeUpsOf } from "./wake-ups.js";
 
 /** A store in PostgreSQL's lease table. */
 export interface PostgresStore extends Store {
@@ -33,8 +33,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const warn = storeWarner(options, []);
   const connectTimeout = connectTimeoutOf(client);
   const check = new SelfCheck(warn, connectTimeout);
-  const subscribe = hasQuery(client) ? subscriber(client, database) : postgresJsSubscriber(client);
-  const waiters = subscribe && new Waiters(subscribe, warn, connectTimeout);
+  const { waiters, mark, releasing } = wakeUpsOf(client, database, warn, connectTimeout);
 
   const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>
     database.autocommit(text, values, timeout, starts).catch((error: unknown) => {
@@ -64,13 +63,15 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
       const { lock, request } = call;
       if (request.kind === "watch") {
         waiters?.watch(wasm().postgres_payload(lock), call.hint, call.signal, operation === "postgres_reader");
+        await mark(call);
         return { kind: "watching" };
       }
       const starts = request.kind === "acquire";
       if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
       if (starts) waiters?.listen();
       if (starts && operation === "postgres_lock") return acquireInTurn(reservable, call);
-      return database.run(operation, { lock, request }, sender(call, starts));
+      const reply = database.run(operation, { lock, request }, sender(call, starts));
+      return request.kind === "release" ? releasing(reply, () => [lock]) : reply;
     },
   });
 
@@ -78,11 +79,15 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     ...profile,
     waiters,
     payload: (lock) => wasm().postgres_payload(lock),
+    mark,
     async send(call, permit) {
       const { lock, request } = call;
       const starts = request.kind === "acquire";
       if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
-      return database.run("postgres_permit", { lock, request, permit }, sender(call, starts));
+      const reply = database.run("postgres_permit", { lock, request, permit }, sender(call, starts));
+      if (request.kind !== "release") return reply;
+      const number = permit.granted?.slot?.number ?? permit.first;
+      return releasing(reply, () => [lock, derivedName(lock, { kind: "slot", number })]);
     },
   };
 
