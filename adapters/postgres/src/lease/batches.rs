@@ -11,8 +11,8 @@ use super::table_gate::TableGate;
 use crate::session::Session;
 
 /// The errors that one row can cause, and that roll the whole statement back: a lock timeout, a
-/// conflict, a deadlock, and a token out of range.
-const ROW_ERRORS: [&str; 5] = ["55P03", "40001", "40P01", "22003", "23514"];
+/// conflict, a deadlock, a token out of range, and a lock table without room for a release's bucket.
+const ROW_ERRORS: [&str; 6] = ["55P03", "40001", "40P01", "22003", "23514", "53200"];
 
 /// Returns each request's reply, or `None` if it must be sent alone.
 pub(super) async fn execute_batch(

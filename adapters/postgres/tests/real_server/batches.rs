@@ -6,11 +6,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tenure_core::{Input, Reply, RequestKind};
-use tenure_postgres::PostgresStore;
+use tenure_postgres::{PostgresStore, init};
 use tenure_servers::postgres;
 use tenure_store::{Call, Inspection, LockName, Notices, Renewal, Store as _, StoreError};
 
-use crate::{asking::*, database::Database};
+use crate::{
+    asking::*,
+    database::{Database, client, url},
+};
 
 const EXPIRE: &str = "UPDATE tenure_v1_lease SET expires_at = now() - interval '1s' WHERE name";
 
@@ -243,4 +246,24 @@ async fn a_batch_starts_new_names_at_the_floor() {
     }
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
     assert_eq!(replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await, [granted(1, 2); 2]);
+}
+
+#[tokio::test]
+async fn releases_go_alone_if_the_lock_table_has_no_room_for_their_buckets() {
+    let server = postgres::start(&[]).unwrap();
+    let url = url(server.port(), "postgres");
+    init(&url).await.unwrap();
+    let store = PostgresStore::connect(&url).await.unwrap();
+    let locks: Vec<_> = (0..100).map(|number| number.to_string()).collect();
+    let all = |request| Vec::from_iter(locks.iter().map(|lock| (lock.as_str(), request)));
+    replies(&store, &all(acquire(1))).await;
+
+    // A session keeps the advisory locks of a statement that has failed.
+    let application = client(&url).await;
+    let fill = "SELECT count(pg_advisory_lock(key)) FROM generate_series(1, 1000000) AS key";
+    application.batch_execute(fill).await.unwrap_err();
+    let make_room = (1..=10).map(|key| format!("SELECT pg_advisory_unlock({key});"));
+    application.batch_execute(&make_room.collect::<String>()).await.unwrap();
+
+    assert_eq!(replies(&store, &all(release(1))).await, [Reply::Released; 100]);
 }
