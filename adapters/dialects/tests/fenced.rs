@@ -9,7 +9,8 @@ use core::{slice, time::Duration};
 
 use tenure_core::Token;
 use tenure_dialects::fenced::{
-    Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Statement, Step, WAIT_SLICE,
+    Answer, Attempt, Call, Claim, Error, Opening, Progress, Server, Stage, Statement, Step,
+    WAIT_SLICE,
 };
 
 const SEEDS: u64 = 2_000;
@@ -72,6 +73,10 @@ struct Holder<'a> {
     call: Call<'a>,
     token: Token,
     is_read_committed: bool,
+    /// Whether its driver sends the first statements together with `BEGIN`.
+    sends_openings: bool,
+    /// The part of an opening that the server has yet to execute.
+    opening: Option<Opening<'a>>,
     began: Duration,
     paused_until: Duration,
     paused_for: Duration,
@@ -169,12 +174,19 @@ impl<'a> Holder<'a> {
 
         let Some((mut attempt, step, mut transaction)) = self.current.take() else {
             let remaining = TIMEOUT.saturating_sub(elapsed);
-            let (attempt, step) = Attempt::start(&self.call, self.progress, remaining);
+            let (mut attempt, step) = Attempt::start(&self.call, self.progress, remaining);
+            if self.sends_openings {
+                self.opening = attempt.opening(&self.call);
+            }
             self.current = Some((attempt, step, database.begin(self.is_read_committed)));
             return;
         };
 
         let next = match step {
+            _ if self.opening.is_some() => {
+                let answer = self.continue_opening(database, &mut transaction);
+                Some(answer.map_or(step, |answer| self.answer(&mut attempt, answer)))
+            }
             Step::Send(statement) => {
                 let answer = database.execute(self.token, &mut transaction, &statement);
                 Some(answer.map_or(step, |answer| self.answer(&mut attempt, answer)))
@@ -192,6 +204,32 @@ impl<'a> Holder<'a> {
             }
         };
         self.current = next.map(|step| (attempt, step, transaction));
+    }
+
+    /// Returns the opening's first error or last row, or `None` while one of its statements waits.
+    fn continue_opening(
+        &mut self,
+        database: &mut Database,
+        transaction: &mut Transaction,
+    ) -> Option<Result<Vec<String>, &'static str>> {
+        let opening = self.opening.as_mut()?;
+        let mut answer = Ok(Vec::new());
+        for place in &mut opening.statements {
+            if answer.is_ok()
+                && let Some(statement) = place
+            {
+                answer = database.execute(self.token, transaction, statement)?;
+                *place = None;
+            }
+        }
+
+        if opening.commits && answer.is_ok() {
+            database.commit(self.token, transaction);
+            // Nothing is left that a later commit could keep.
+            transaction.has_failed = true;
+        }
+        self.opening = None;
+        Some(answer)
     }
 
     fn answer(&self, attempt: &mut Attempt, answer: Result<Vec<String>, &str>) -> Step<'a> {
@@ -267,6 +305,8 @@ fn holder<'a>(claim: &'a Claim<'a>, random: &mut Random) -> Holder<'a> {
         call,
         token: claim.token,
         is_read_committed: random.below(2) == 0,
+        sends_openings: random.below(2) == 0,
+        opening: None,
         began,
         paused_until: began,
         paused_for: Duration::ZERO,
@@ -317,4 +357,26 @@ fn calls_succeed_exactly_if_they_commit_and_end_in_time() {
     let seen: BTreeSet<String> = (0..SEEDS).flat_map(simulate).map(kind).collect();
     let expected = ["Aborted", "Blocked", "Ended", "Stale", "block failed", "committed"];
     assert_eq!(seen, expected.map(String::from).into());
+}
+
+#[test]
+fn an_opening_commits_only_the_install_of_one_fence() {
+    let claims = [b"a", b"b"].map(|name| Claim { name, token: Token::MIN });
+    let one = holder(&claims[0], &mut Random(0)).call;
+    let two = Call { claims: &claims, ..one };
+    let on_mysql = Call { dialect: Server::Mysql.dialect(), ..one };
+    let timed_out = Progress { stage: Stage::Install, blocked_at: Some(0) };
+
+    let commits = |call: Call<'_>, progress: Progress| {
+        let (mut attempt, _) = Attempt::start(&call, progress, Duration::ZERO);
+        attempt.opening(&call).map(|opening| opening.commits)
+    };
+    assert_eq!(commits(one, Stage::Install.into()), Some(true));
+    assert_eq!(commits(two, Stage::Install.into()), Some(false));
+    assert_eq!(commits(one, Stage::Work.into()), Some(false));
+    assert_eq!(commits(one, Stage::WorkAfterInstall.into()), Some(false));
+
+    assert_eq!(commits(one, Stage::Probe.into()), None);
+    assert_eq!(commits(one, timed_out), None);
+    assert_eq!(commits(on_mysql, Stage::Install.into()), None);
 }

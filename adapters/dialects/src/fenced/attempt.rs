@@ -9,8 +9,8 @@ use core::time::Duration;
 use tenure_core::{Fence, Token};
 
 use super::{
-    Answer, Blocker, Call, Claim, Error, Isolation, Progress, Server, Stage, Statement, Step,
-    TransactionId, WAIT_SLICE,
+    Answer, Blocker, Call, Claim, Error, Isolation, Opening, Progress, Server, Stage, Statement,
+    Step, TransactionId, WAIT_SLICE,
     error::{Cause, cause},
     statements,
 };
@@ -25,6 +25,8 @@ pub struct Attempt {
     has_timed_out: bool,
     /// The statement that is in flight.
     state: State,
+    /// Whether the [`Opening`] includes the commit.
+    commits_at_once: bool,
     transaction: TransactionId,
     /// The application's own value of SQLite's `busy_timeout`, in milliseconds. It is restored
     /// after the check.
@@ -65,9 +67,15 @@ impl Attempt {
     pub fn start<'a>(call: &Call<'a>, progress: Progress, remaining: Duration) -> (Self, Step<'a>) {
         let wait = remaining.min(WAIT_SLICE);
         let has_timed_out = progress.blocked_at.is_some() && remaining.is_zero();
-        let state = State::LimitWait;
-        let mut attempt =
-            Self { progress, wait, has_timed_out, state, transaction: 0, own_wait: 0 };
+        let mut attempt = Self {
+            progress,
+            wait,
+            has_timed_out,
+            state: State::LimitWait,
+            commits_at_once: false,
+            transaction: 0,
+            own_wait: 0,
+        };
 
         let step = if !attempt.is_search() {
             attempt.set_isolation(call)
@@ -77,6 +85,31 @@ impl Attempt {
             attempt.found_blocker(call, None)
         };
         (attempt, step)
+    }
+
+    /// Replaces the first step with the statements up to the check of the first fence, which the
+    /// driver sends in one request with `BEGIN`. Their first error, or else the last one's row, goes
+    /// to [`next`](Self::next). Returns `None` if the first step stands.
+    ///
+    /// The driver must have proved that its connection is in no transaction, or the opening could
+    /// commit the application's. No statement may run after one that has failed.
+    #[must_use]
+    pub fn opening<'a>(&mut self, call: &Call<'a>) -> Option<Opening<'a>> {
+        if call.dialect.server != Server::Postgres || self.is_search() {
+            return None;
+        }
+
+        let Step::Send(raise) = self.raise(call, 0) else { return None };
+        let statements = [
+            self.isolation(call).map(statements::set_isolation),
+            Some(statements::limit_postgres_wait(self.wait)),
+            Some(raise),
+        ];
+
+        // A stale token leaves its own fence as it is, so its install may commit before it is judged.
+        // With several fences, that would raise the others for a holder that is then rejected.
+        self.commits_at_once = self.is_install() && call.claims.len() == 1;
+        Some(Opening { statements, commits: self.commits_at_once })
     }
 
     /// Handles the response to the last statement.
@@ -154,18 +187,21 @@ impl Attempt {
     }
 
     fn set_isolation<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        let level = match (call.dialect.server, self.is_install()) {
+        match self.isolation(call) {
+            Some(level) => self.send(State::SetIsolation, statements::set_isolation(level)),
+            None => self.prepare_wait(call),
+        }
+    }
+
+    /// Returns the level that this transaction must set, if any.
+    fn isolation(&self, call: &Call<'_>) -> Option<Isolation> {
+        match (call.dialect.server, self.is_install()) {
             _ if call.is_in_test_transaction => None,
             // The install uses `READ COMMITTED`. At a higher level it would fail whenever it had to
             // wait for another transaction's commit.
             (Server::Postgres, true) => Some(Isolation::ReadCommitted),
             (Server::Postgres | Server::Mysql, false) => call.isolation,
             (Server::Mysql, true) | (Server::Sqlite, _) => None,
-        };
-
-        match level {
-            Some(level) => self.send(State::SetIsolation, statements::set_isolation(level)),
-            None => self.prepare_wait(call),
         }
     }
 
@@ -246,9 +282,15 @@ impl Attempt {
         }
     }
 
-    /// An install is verified too, which exposes a client that opens no transaction.
+    /// An install that is still open is verified too, which exposes a client that opens no transaction.
     fn admitted<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
-        if self.is_install() { self.after_block(call) } else { Step::RunBlock(self.transaction) }
+        if self.commits_at_once {
+            Step::CommitAndContinue(Stage::WorkAfterInstall.into())
+        } else if self.is_install() {
+            self.after_block(call)
+        } else {
+            Step::RunBlock(self.transaction)
+        }
     }
 
     fn verified<'a>(&self, call: &Call<'a>, row: &[&str]) -> Step<'a> {

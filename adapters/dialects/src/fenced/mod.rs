@@ -126,6 +126,16 @@ impl From<Stage> for Progress {
     }
 }
 
+/// The statements that a driver sends together with `BEGIN`: see [`Attempt::opening`].
+#[derive(Clone, Copy, Debug)]
+pub struct Opening<'a> {
+    /// The statements, in order.
+    pub statements: [Option<Statement<'a>>; 3],
+    /// Whether `COMMIT` follows them in the same request. If that request succeeds, the transaction
+    /// has ended, so the driver neither commits nor rolls back at the next [`Step`].
+    pub commits: bool,
+}
+
 /// The response to a [`Statement`].
 #[derive(Clone, Copy, Debug)]
 pub enum Answer<'a> {
