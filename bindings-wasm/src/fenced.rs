@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use tenure_core::Token;
 use tenure_dialects::fenced::{
-    self, Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Step,
+    self, Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Statement, Step,
 };
 use wasm_bindgen::prelude::wasm_bindgen;
 
@@ -35,12 +35,18 @@ js_struct! {
         remaining: Micros,
         idle_timeout: Option<Micros>,
         enclosing: Vec<u32>,
+        sends_opening: bool,
     }
+}
+
+js_struct! {
+    struct FencedStatement: ToJs { text: String, values: Vec<String> }
 }
 
 js_enum! {
     enum FencedMessage: ToJs {
-        Statement { text: String, values: Vec<String> },
+        Opening { statements: Vec<FencedStatement>, commits: bool },
+        Statement { statement: FencedStatement },
         Block { transaction: u32 },
     }
 }
@@ -98,16 +104,22 @@ fn run(
     let progress = Progress { stage, blocked_at: blocked_at.map(|index| index as usize) };
 
     let (mut attempt, mut step) = Attempt::start(&call, progress, question.remaining);
+    if question.sends_opening
+        && let Some(opening) = attempt.opening(&call)
+    {
+        let response = exchange.send(|| FencedMessage::Opening {
+            statements: opening.statements.iter().flatten().map(to_js_statement).collect(),
+            commits: opening.commits,
+        })?;
+        step = answer(&mut attempt, &call, &response);
+    }
+
     loop {
         step = match step {
             Step::Send(statement) => {
-                let response = exchange.send(|| FencedMessage::Statement {
-                    text: statement.to_string(),
-                    values: statement.values().map(|value| value.to_string()).collect(),
-                })?;
-                let row: Vec<&str> = response.row.iter().map(String::as_str).collect();
-                let done = Answer::Done { row: &row, is_autocommit: false };
-                attempt.next(&call, response.error.as_deref().map_or(done, Answer::Error))
+                let message =
+                    || FencedMessage::Statement { statement: to_js_statement(&statement) };
+                answer(&mut attempt, &call, &exchange.send(message)?)
             }
             Step::RunBlock(transaction) => {
                 exchange.send(|| FencedMessage::Block { transaction })?;
@@ -122,6 +134,19 @@ fn run(
             }
             Step::Fail(error) => return Ok(failure(error)),
         };
+    }
+}
+
+fn answer<'a>(attempt: &mut Attempt, call: &Call<'a>, response: &FencedResponse) -> Step<'a> {
+    let row: Vec<&str> = response.row.iter().map(String::as_str).collect();
+    let done = Answer::Done { row: &row, is_autocommit: false };
+    attempt.next(call, response.error.as_deref().map_or(done, Answer::Error))
+}
+
+fn to_js_statement(statement: &Statement<'_>) -> FencedStatement {
+    FencedStatement {
+        text: statement.to_string(),
+        values: statement.values().map(|value| value.to_string()).collect(),
     }
 }
 

@@ -189,8 +189,8 @@ export async function startPgbouncer(backendPort) {
   });
 }
 
-/** Starts Pgpool-II in front of one server, and resolves to its URL. */
-export function startPgpool(backendPort, mode) {
+/** Starts Pgpool-II in front of one server, and resolves to its URL. `others` are further settings. */
+export function startPgpool(backendPort, mode, others = {}) {
   const cwd = folder();
   return onFreePorts(async (port, pcpPort) => {
     const settings = [
@@ -198,6 +198,7 @@ export function startPgpool(backendPort, mode) {
       ...["listen_addresses", "pcp_listen_addresses", "backend_hostname0"].map((name) => [name, "127.0.0.1"]),
       ...Object.entries({ port, pcp_port: pcpPort, backend_port0: backendPort, backend_clustering_mode: mode }),
       ...Object.entries({ pid_file_name: join(cwd, "pid"), pool_passwd: "", sr_check_user: "postgres" }),
+      ...Object.entries(others),
     ];
     const file = join(cwd, "pgpool.conf");
     writeFileSync(file, settings.map(([name, value]) => `${name} = '${value}'\n`).join(""));

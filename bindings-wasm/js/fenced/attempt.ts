@@ -3,11 +3,12 @@ import { StoreError } from "../errors.js";
 import { staleToken } from "../fence.js";
 import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } from "../generated/types.js";
 import { wasm } from "../module.js";
-import { run } from "../stores/converse.js";
+import { firstMessage, run } from "../stores/converse.js";
 import type { CommitState } from "./caller.js";
 import type { Client } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
 import { AfterCommitError, RolledBackError, reportsRollback } from "./endings.js";
+import type { Opening } from "./pg.js";
 import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 
 /** The outcomes that are no failure. @internal */
@@ -28,6 +29,8 @@ export interface AttemptOwner {
 export interface Thrown {
   readonly error: unknown;
 }
+
+type Question = Omit<FencedQuestion, "sendsOpening">;
 
 const COMMIT_UNKNOWN =
   "the server or the connection failed during the commit, so the outcome of the fenced transaction is unknown: " +
@@ -50,8 +53,10 @@ const NOT_ONCE = "runTransaction must call its work exactly once, and wait for i
 /** @internal */
 export class Attempt {
   readonly #client: Client;
-  readonly #question: FencedQuestion;
+  readonly #question: Question;
   readonly #owner: AttemptOwner;
+  /** The response to the statements that the client has sent together with `BEGIN`, if it has done that. */
+  #opened: FencedResponse | undefined;
   /** The statements and the block, once the client has begun the transaction. */
   #conversation: Promise<Continuation> | undefined;
   #isCommitting = false;
@@ -63,7 +68,7 @@ export class Attempt {
   #transactionError: Thrown | undefined;
   #statementError: Thrown | undefined;
 
-  constructor(client: Client, question: FencedQuestion, owner: AttemptOwner) {
+  constructor(client: Client, question: Question, owner: AttemptOwner) {
     this.#client = client;
     this.#question = question;
     this.#owner = owner;
@@ -77,7 +82,10 @@ export class Attempt {
   /** Resolves once the transaction has ended as the result says. */
   async run(): Promise<Continuation> {
     try {
-      await this.#client.transaction((transaction) => this.#work(transaction));
+      await this.#client.transaction(
+        (transaction) => this.#work(transaction),
+        () => this.#opening(),
+      );
     } catch (error) {
       this.#transactionError = { error };
     }
@@ -103,6 +111,19 @@ export class Attempt {
     return next;
   }
 
+  #opening(): Opening | undefined {
+    const message = firstMessage("fenced_attempt", { ...this.#question, sendsOpening: true });
+    if (message?.kind !== "opening") return undefined;
+
+    this.#owner.beforeStatement();
+    return {
+      ...message,
+      answered: (result) => {
+        this.#opened = "row" in result ? result : this.#failed(result.error);
+      },
+    };
+  }
+
   /** Rejects to make the client roll back. */
   async #work(transaction: unknown): Promise<void> {
     if (this.#conversation || this.#hasEnded) {
@@ -126,7 +147,8 @@ export class Attempt {
         throw error;
       });
 
-    const outcome = await run("fenced_attempt", this.#question, send).catch((error: unknown) => {
+    const question = { ...this.#question, sendsOpening: this.#opened !== undefined };
+    const outcome = await run("fenced_attempt", question, send, this.#opened).catch((error: unknown) => {
       throw thrown ? thrown.error : error;
     });
     return this.#unlessFailed(outcome);
@@ -140,13 +162,19 @@ export class Attempt {
       return { row: [] };
     }
 
+    // An opening can only be the first message, which `#opened` has answered.
+    const { text, values } = (message as Extract<FencedMessage, { kind: "statement" }>).statement;
     this.#owner.beforeStatement();
     try {
-      return { row: firstRow(await this.#client.query(transaction, message.text, message.values)) };
+      return { row: firstRow(await this.#client.query(transaction, text, values)) };
     } catch (error) {
-      this.#statementError = { error };
-      return { row: [], error: sqlStateOf(error) };
+      return this.#failed(error);
     }
+  }
+
+  #failed(error: unknown): FencedResponse {
+    this.#statementError = { error };
+    return { row: [], error: sqlStateOf(error) };
   }
 
   #unlessFailed(outcome: FencedOutcome): Continuation {

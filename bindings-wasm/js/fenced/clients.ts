@@ -6,6 +6,7 @@ import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
 import { RolledBackError, notingCommit } from "./endings.js";
 import {
+  type Opening,
   type PgClient,
   alreadyOpen,
   catchErrorsBehind,
@@ -23,8 +24,8 @@ import { refuseUnsupported } from "./unsupported.js";
 export interface Client {
   /** The same object for clients that are known to share their connections. */
   readonly pool: object;
-  /** Runs `work` in a new transaction, and commits unless it rejects. */
-  transaction(work: (transaction: any) => Promise<void>): PromiseLike<unknown>;
+  /** Runs `work` in a new transaction, and commits unless it rejects. Only `pg` asks for an opening. */
+  transaction(work: (transaction: any) => Promise<void>, getOpening?: () => Opening | undefined): PromiseLike<unknown>;
   /** Resolves to the rows, or to an object that has them as `rows`. */
   query(transaction: any, text: string, values: string[]): PromiseLike<unknown>;
   /** Awaits what a block has returned, if the client has its own convention for that. */
@@ -97,7 +98,7 @@ function pgPool(pool: any, options: FencedOptions): Client {
   const begin = `BEGIN ${modesOf(options)}`.trim();
   return {
     pool,
-    transaction: (work) =>
+    transaction: (work, getOpening) =>
       notingCommit(async (committed) => {
         const client: PgClient = await pool.connect();
         const release = client.release!;
@@ -105,7 +106,7 @@ function pgPool(pool: any, options: FencedOptions): Client {
 
         let isBroken = false;
         try {
-          await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true)));
+          await onIdleClient(client, () => pgTransaction(client, begin, work, () => (isBroken = true), getOpening));
           committed();
         } finally {
           client.release = release;
@@ -127,7 +128,8 @@ function pgClient(client: any, options: FencedOptions): Client {
     pool: client,
     mayBeSingle: true,
     refuseOpenTransaction: () => refuseOpenTransaction(client),
-    transaction: (work) => onIdleClient(client, () => pgTransaction(client, begin, work)),
+    transaction: (work, getOpening) =>
+      onIdleClient(client, () => pgTransaction(client, begin, work, undefined, getOpening)),
     query: (_, text, values) => client.query(text, values),
   };
 }

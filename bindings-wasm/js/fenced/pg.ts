@@ -2,9 +2,11 @@
 //
 // When the server ends a session, a `pg` client emits `error`. A pool does not listen while the client is checked out,
 // so without a listener of ours, that would end the process.
+import type { FencedStatement } from "../generated/types.js";
 import { type PostgresClient, databaseOf } from "../stores/postgres/database.js";
 import { openBlocks } from "./enclosing.js";
 import { RolledBackError, notingCommit } from "./endings.js";
+import { type PipelineResult, sendPipeline } from "./pipeline.js";
 
 /** @internal */
 export interface PgClient extends PostgresClient {
@@ -12,6 +14,17 @@ export interface PgClient extends PostgresClient {
   off?(event: "error", listener: () => void): unknown;
   release?(destroy?: boolean): void;
   readonly connection?: PgConnection;
+  /** Whether every query has been answered. */
+  readonly readyForQuery?: boolean;
+}
+
+/** The first statements of a transaction, which may be sent in one round trip with its `BEGIN`. @internal */
+export interface Opening {
+  readonly statements: FencedStatement[];
+  /** Whether `COMMIT` follows them at once. */
+  readonly commits: boolean;
+  /** Is called before the transaction's work, if they were sent. */
+  answered(result: PipelineResult): void;
 }
 
 /** The object through which a `pg` client receives the server's messages. */
@@ -117,26 +130,62 @@ export function isWatchable(client: any): client is PgClient & { connection: PgC
   return typeof client?.connection?.off === "function" && typeof client.connection.sync === "function";
 }
 
-/** Runs `work` between `begin` and `COMMIT`. Calls `onBroken` if the client may still be in the transaction. @internal */
+/**
+ * Runs `work` between `begin` and `COMMIT`. Calls `onBroken` if the client may still be in the transaction.
+ *
+ * If an opening has committed, `work` must send nothing.
+ * @internal
+ */
 export async function pgTransaction(
   client: PgClient,
   begin: string,
   work: (client: PgClient) => Promise<void>,
   onBroken: () => void = () => {},
+  getOpening?: () => Opening | undefined,
 ): Promise<void> {
   const stopListening = listenToErrors(client);
+  // Only a transaction of this call may be rolled back.
+  let isOpen = false;
   try {
-    await client.query(begin);
+    const opening = getOpening?.();
+    const sent = opening && (await sendOpening(client, begin, opening));
+    isOpen = sent !== "committed";
+    if (!sent) await client.query(begin);
+
     await work(client);
+    if (!isOpen) return;
 
     const reply = (await client.query("COMMIT")) as { command?: string };
     if (reply.command === "ROLLBACK") throw new RolledBackError();
   } catch (error) {
-    await client.query("ROLLBACK").then(undefined, onBroken);
+    if (isOpen) await client.query("ROLLBACK").then(undefined, onBroken);
     throw error;
   } finally {
     stopListening();
   }
+}
+
+/** Resolves to the state of the transaction, or to `undefined` if the client takes only single statements. */
+async function sendOpening(
+  client: PgClient,
+  begin: string,
+  { statements, commits, answered }: Opening,
+): Promise<"open" | "committed" | undefined> {
+  if (!isWatchable(client)) return undefined;
+
+  const all = [{ text: begin, values: [] }, ...statements];
+  if (commits) all.push({ text: "COMMIT", values: [] });
+
+  const result = await sendPipeline(client, all);
+  if (!result) {
+    // The application's `BEGIN` may still be in the client's queue.
+    if (client.readyForQuery === false) await client.query("");
+    if (databaseOf(client).inTransaction()) throw alreadyOpen();
+    return undefined;
+  }
+
+  answered(result);
+  return commits && "row" in result ? "committed" : "open";
 }
 
 /** Returns a function that removes the listener. It stays on a client that has failed, which emits twice. @internal */

@@ -51,6 +51,7 @@ export class ObservedCall implements Observer {
     const transaction = new ObservedTransaction(this.#context, client, stage);
     return {
       ...client,
+      // Without an opening, each statement is sent by itself, and keeps its points and their numbers in replays.
       transaction: (work) => transaction.run(work),
       query: (handle, text, values) => transaction.query(handle, text, values),
     };

@@ -29,7 +29,7 @@ export interface Extras extends Server {
   isInTransaction?(): boolean;
   exec?(text: string): Promise<unknown>;
   prependListener?(event: string, listener: (value: any) => void): unknown;
-  connection?: { on?(event: string, listener: (message: { status: string }) => void): unknown };
+  connection?: { prependListener?(event: string, listener: (message: { status: string }) => void): unknown };
 }
 
 type Operation = Extract<keyof Dialects, `postgres_${string}`>;
@@ -89,8 +89,10 @@ export class Database {
     this.#notices = new NoticeLog(client, this.isPool);
     if (isPgPool(client)) this.#pool = new PoolSender(client, this.#tables, (error) => this.clientError(error, false));
     if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
-    // Older versions of `pg` do not keep the status.
-    if (!client.getTransactionStatus) client.connection?.on?.("readyForQuery", ({ status }) => (this.#status = status));
+    // Older versions of `pg` do not keep the status. It must be known before the client submits its next query.
+    if (!client.getTransactionStatus) {
+      client.connection?.prependListener?.("readyForQuery", ({ status }) => (this.#status = status));
+    }
   }
 
   /** Returns `undefined` if the client does not tell. */
