@@ -214,18 +214,28 @@ test(
   },
 );
 
-test("a mark is not dropped inside a transaction that follows the grant", limit, async (t) => {
+test("a mark is neither taken nor dropped inside the application's transaction", limit, async (t) => {
   await untilMarks(0);
   const client = await connect(t);
-  const holder = await new LockManager(open(t)).acquire("then a transaction");
-  const waited = new LockManager(open(t, client)).request("then a transaction", async () => {
-    await client.query("BEGIN");
+  const notices = [];
+  client.on("notice", ({ message }) => notices.push(message));
+  const store = open(t, client);
+  const transaction = async (meanwhile) => {
+    const begun = client.query("BEGIN");
+    const result = meanwhile();
+    await begun;
     // This fails after any query of the transaction.
     await client.query("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE");
     await client.query("COMMIT");
-  });
-  await untilMarks(1);
-  await Promise.all([holder.release(), waited]);
+    return result;
+  };
+
+  const first = await watchFirst(t, store, "first");
+  const second = await transaction(() => watch(t, store, "second"));
+  await untilMarks(2);
+  await transaction(() => [first, second].forEach((waiter) => waiter.leave()));
+  await untilMarks(0);
+  assert.deepEqual(notices, []);
 });
 
 test("postgres.js takes no mark, and is woken once it has reserved", limit, async (t) => {

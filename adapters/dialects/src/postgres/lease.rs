@@ -29,7 +29,8 @@ const INSPECT_OWN: &str = compact!(include_str!("inspect_own.sql"));
 /// The server waits up to `timeout` (at least 1 ms) for the lease's row, so a stalled peer causes
 /// a retryable error instead of a request without a reply.
 ///
-/// The driver handles `Watch` and `Unwatch` itself, by listening on [`CHANNEL`](super::CHANNEL).
+/// The driver handles `Watch` and `Unwatch` itself, by listening on [`CHANNEL`](super::CHANNEL) and
+/// marking the lock as described there.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, Step<'_, Reply>) {
     Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, timeout)

@@ -40,8 +40,8 @@ const BREAK: &str = share!("remaining", "'break'", "$1::bytea, '', '', $2::bigin
 
 /// Starts executing a reader's `request` for `lock`, like [`lease::start`](super::lease::start).
 ///
-/// [`CHANNEL`](super::CHANNEL) is notified when the last reader leaves, and when a full list has
-/// room again. Wake all waiting readers of the lock, not only one.
+/// If the lock is marked, [`CHANNEL`](super::CHANNEL) is notified when the last reader leaves, and when
+/// a full list has room again. Wake all waiting readers of the lock, not only one.
 #[must_use]
 pub fn start(lock: &[u8], request: RequestKind, timeout: Duration) -> (Lease, Step<'_, Reply>) {
     Lease::start([ACQUIRE, RENEW, RELEASE], lock, request, timeout)

@@ -3,12 +3,14 @@ import { wasm } from "../../module.js";
 import { KEEPALIVE } from "../timeouts.js";
 import type { Listener, Subscribe } from "../waiters.js";
 import type { Database, PostgresClient } from "./database.js";
-import { Marks, isTemporary } from "./marks.js";
+import { Marks } from "./marks.js";
 import { BACKEND, type Ends, PoolerCheck } from "./poolers.js";
 
 interface PgClient extends PostgresClient {
   processID?: number | null;
   port?: number;
+  /** Whether every query has been answered. */
+  readyForQuery?: boolean;
   on(event: string, listener: (value: any) => void): unknown;
   off(event: string, listener: (value: any) => void): unknown;
   connect(): Promise<unknown>;
@@ -30,9 +32,6 @@ export interface Subscriber {
 
 /** The timeout of a query on the session that listens, in ms. */
 const TIMEOUT = 5_000;
-
-/** The time between two attempts to stop listening on a connection that is inside a transaction, in ms. */
-const UNLISTEN_RETRY = 1_000;
 
 const sharedConnections = new WeakMap<Database, SharedConnection>();
 
@@ -68,7 +67,8 @@ async function onOwnConnection(
   await client.connect();
   client.unref?.();
   client.connection?.stream?.setKeepAlive?.(true, KEEPALIVE);
-  await listen(client, poolers, listener, (text) => client.query(text));
+  await refusePooler(client, poolers, (text) => client.query(text));
+  await listen(client, listener, (text) => client.query(text));
 
   const query = async (text: string) => {
     const timer = setTimeout(listener.ended, TIMEOUT);
@@ -87,10 +87,12 @@ class SharedConnection implements Subscriber {
   readonly marks = new Marks();
   readonly #client: PgClient;
   readonly #database: Database;
-  /** The question's error could abort a transaction that the application has just begun. */
+  /** It may not ask for Pgpool-II, because that error could abort a transaction that the application has just begun. */
   readonly #poolers = new PoolerCheck(false);
   #subscriptions = 0;
-  #hasListened = false;
+  #mayBeListening = false;
+  #isUnlistenDue = false;
+  #hasMarks = false;
 
   constructor(client: PgClient, database: Database) {
     this.#client = client;
@@ -101,39 +103,59 @@ class SharedConnection implements Subscriber {
     this.#subscriptions++;
     listener.signal.addEventListener("abort", () => {
       this.#subscriptions--;
-      void this.#unlistenIfUnused();
+      // Not at once: the application may be about to end the client, which would then cut the connection.
+      setTimeout(() => this.#unlistenIfUnused(), 0).unref?.();
     });
-    await listen(this.#client, this.#poolers, listener, this.#query);
+    const query = (text: string) =>
+      this.#database.autocommit(text, [], { signal: AbortSignal.timeout(TIMEOUT) }, false);
+    await refusePooler(this.#client, this.#poolers, query);
+    this.#mayBeListening = true;
+    await listen(this.#client, listener, query);
 
     // The marks outlive a subscription, because the session does.
-    if (this.#hasListened) return;
-    this.#hasListened = true;
-    await this.marks.use(this.#query);
+    if (this.#hasMarks) return;
+    this.#hasMarks = true;
+    await this.marks.use((text) => this.#whenIdle(async () => this.#client.query(text)));
   };
 
-  readonly #query = (text: string) =>
-    this.#database.autocommit(text, [], { signal: AbortSignal.timeout(TIMEOUT) }, false);
+  #unlistenIfUnused(): void {
+    if (this.#isUnlistenDue) return;
+    this.#isUnlistenDue = true;
+    const unlisten = async () => {
+      this.#isUnlistenDue = false;
+      if (this.#subscriptions > 0 || !this.#mayBeListening) return;
+      this.#mayBeListening = false;
+      await this.#client.query(`UNLISTEN ${wasm().postgres_channel()}`);
+    };
+    // Nobody waits for the outcome, and a closed client no longer listens.
+    this.#whenIdle(unlisten).catch(() => {});
+  }
 
-  async #unlistenIfUnused(): Promise<void> {
-    if (this.#subscriptions > 0 || !this.#hasListened) return;
-    try {
-      await this.#query(`UNLISTEN ${wasm().postgres_channel()}`);
-    } catch (error) {
-      if (isTemporary(error)) setTimeout(() => this.#unlistenIfUnused(), UNLISTEN_RETRY).unref?.();
-    }
+  /**
+   * Calls `send` once the client has no query and no transaction. A query that is queued behind the application's could
+   * follow its `BEGIN`, and so take that transaction's snapshot, or make its `SET TRANSACTION` fail.
+   */
+  #whenIdle<T>(send: () => Promise<T>): Promise<T> {
+    return new Promise((resolve) => {
+      const sendIfIdle = () => {
+        if (this.#client.readyForQuery === false || this.#database.inTransaction()) return;
+        this.#client.off("drain", sendIfIdle);
+        resolve(send());
+      };
+      this.#client.on("drain", sendIfIdle);
+      sendIfIdle();
+    });
   }
 }
 
-async function listen(
-  client: PgClient,
-  poolers: PoolerCheck,
-  listener: Listener,
-  query: PostgresClient["query"],
-): Promise<void> {
+async function refusePooler(client: PgClient, poolers: PoolerCheck, query: PostgresClient["query"]): Promise<void> {
   const [backend] = (await query(BACKEND)).rows;
   const { localPort, remoteAddress } = client.connection?.stream ?? {};
   const ends = { localPort, remoteAddress, remotePort: client.port };
   await poolers.refuse(Object.values(backend), client.processID, ends, query);
+}
+
+async function listen(client: PgClient, listener: Listener, query: PostgresClient["query"]): Promise<void> {
   const channel = wasm().postgres_channel();
   const notified = (notification: { channel: string; payload: string }) => {
     if (notification.channel === channel) listener.message(notification.payload);

@@ -1,5 +1,4 @@
 // A release notifies only if a waiter has marked its lock, on the session that listens. The dialect's `marks` has the rules.
-import { StoreError, isPermanent } from "../../errors.js";
 import type { Marks as State } from "../../generated/types.js";
 import { wasm } from "../../module.js";
 import type { Call } from "../../store.js";
@@ -9,11 +8,6 @@ type Query = (text: string) => PromiseLike<{ rows: object[] }>;
 
 /** The waiters, by their lock's bucket. */
 type Wanted = Map<number, Set<Pick<Call, "hint">>>;
-
-/** Returns whether a statement on the application's connection has failed only because that is busy. @internal */
-export function isTemporary(error: unknown): boolean {
-  return error instanceof StoreError && !isPermanent(error);
-}
 
 /** The marks that waiters need. They move to each new session. @internal */
 export class Marks {
@@ -79,13 +73,13 @@ class Session {
     clearTimeout(this.#retry);
     if (this.#ended?.aborted) return;
 
-    let isBroken = false;
+    let hasFailed = false;
     const send = async (text: string) => {
       try {
         const { rows } = await this.#query(text);
         return `${Object.values(rows[0]!)[0]}`;
-      } catch (error) {
-        isBroken = !isTemporary(error);
+      } catch {
+        hasFailed = true;
         return "";
       }
     };
@@ -97,7 +91,7 @@ class Session {
     for (const { hint } of woken) hint();
 
     // A client that the application has closed would be retried forever.
-    if (retryAfter === undefined || (isBroken && this.#wanted.size === 0)) return;
+    if (retryAfter === undefined || (hasFailed && this.#wanted.size === 0)) return;
     this.#retry = setTimeout(() => this.update(), retryAfter / 1_000);
     this.#retry.unref?.();
   }
