@@ -111,7 +111,7 @@ fn run(
             statements: opening.statements.iter().flatten().map(to_js_statement).collect(),
             commits: opening.commits,
         })?;
-        step = answer(&mut attempt, &call, &response);
+        step = attempt.opened(&call, &response.cells(), response.error.as_deref());
     }
 
     loop {
@@ -119,7 +119,9 @@ fn run(
             Step::Send(statement) => {
                 let message =
                     || FencedMessage::Statement { statement: to_js_statement(&statement) };
-                answer(&mut attempt, &call, &exchange.send(message)?)
+                let response = exchange.send(message)?;
+                let done = Answer::Done { row: &response.cells(), is_autocommit: false };
+                attempt.next(&call, response.error.as_deref().map_or(done, Answer::Error))
             }
             Step::RunBlock(transaction) => {
                 exchange.send(|| FencedMessage::Block { transaction })?;
@@ -137,10 +139,10 @@ fn run(
     }
 }
 
-fn answer<'a>(attempt: &mut Attempt, call: &Call<'a>, response: &FencedResponse) -> Step<'a> {
-    let row: Vec<&str> = response.row.iter().map(String::as_str).collect();
-    let done = Answer::Done { row: &row, is_autocommit: false };
-    attempt.next(call, response.error.as_deref().map_or(done, Answer::Error))
+impl FencedResponse {
+    fn cells(&self) -> Vec<&str> {
+        self.row.iter().map(String::as_str).collect()
+    }
 }
 
 fn to_js_statement(statement: &Statement<'_>) -> FencedStatement {

@@ -1,6 +1,7 @@
 // `fenced` on `pg`, where `BEGIN` and the check take one round trip, and so does the install.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { promisify } from "node:util";
 
 import pg from "pg";
 import { LockManager, fenced, memory } from "tenure";
@@ -187,7 +188,26 @@ test("a query_timeout ends the wait for a fence, and the client is rolled back",
   assert.equal(await total(), 1);
 });
 
-test("a client whose query is wrapped works", limit, async (t) => {
+test("a stale install commits no write, which would abort the holder's transaction", limit, async (t) => {
+  const { client: holder } = await connect(t);
+  const { client } = await connect(t);
+  await fenced("unwritten", 5n, holder, () => {});
+
+  await holder.query("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM tenure_v1_fence");
+  await assert.rejects(fenced("unwritten", 4n, client, never), { name: "StaleTokenError", highest: 5n });
+  await holder.query("SELECT tenure_admit('unwritten', 5); COMMIT");
+});
+
+test("the application's own wrapper of query still sees BEGIN", limit, async (t) => {
+  const { client } = await connect(t);
+  const query = client.query.bind(client);
+  client.query = (text, values) => query(text === "BEGIN" ? "BEGIN; SET LOCAL app.tenant = 'a'" : text, values);
+
+  const { rows } = await fenced("tenant", 1n, client, () => client.query("SHOW app.tenant"));
+  assert.deepEqual(rows, [{ "app.tenant": "a" }]);
+});
+
+test("a client whose class is instrumented works", limit, async (t) => {
   const wrappers = {
     "chains the promise":
       (query) =>
@@ -200,12 +220,24 @@ test("a client whose query is wrapped works", limit, async (t) => {
     "expects text": (query) => (text, values) => query(text.trim(), values),
     "passes only text on": (query) => (given, values) => query(given.text ?? given, given.values ?? values),
     "copies the settings": (query) => (given, values) => query(given.text ? { ...given } : given, values),
+    "passes a callback": (query) => promisify(query),
+    "copies the settings, and adds a callback": (query) => (given, values) =>
+      new Promise((resolve, reject) => {
+        const callback = (error, result) => (error ? reject(error) : resolve(result));
+        query({ ...(given.text ? given : { text: given, values }), callback });
+      }),
+    "reads the fields": (query) => (given, values) =>
+      query(given, values).then((result) => ({ ...result, fields: result.fields.slice() })),
   };
 
   for (const [title, wrap] of Object.entries(wrappers)) {
-    const { client, statuses, notices } = await connect(t);
+    class Instrumented extends pg.Client {
+      query(...args) {
+        return wrap(super.query.bind(this))(...args);
+      }
+    }
+    const { client, statuses, notices } = await connect(t, (settings) => new Instrumented(settings));
     const { name, holder, total } = await counter(t);
-    client.query = wrap(client.query.bind(client));
 
     await (await holder(2)).fenced(client, add(name));
     await assert.rejects((await holder(1)).fenced(client, never), { name: "StaleTokenError" }, title);

@@ -18,6 +18,7 @@ const HOLDERS: u64 = 4;
 const TICK: Duration = Duration::from_millis(100);
 const TIMEOUT: Duration = Duration::from_secs(4);
 
+const DIVISION_BY_ZERO: &str = "22012";
 const IN_FAILED_TRANSACTION: &str = "25P02";
 const LOCK_NOT_AVAILABLE: &str = "55P03";
 const SERIALIZATION_FAILURE: &str = "40001";
@@ -110,6 +111,9 @@ impl Database {
         } else if text.contains("set_config('tenure.own_lock_timeout'") {
             transaction.snapshot = Some(self.version);
             Some(Ok(Vec::new()))
+        } else if text.contains("Fails if a higher token is installed") {
+            transaction.has_failed = transaction.fence > Some(holder.get());
+            Some(if transaction.has_failed { Err(DIVISION_BY_ZERO) } else { Ok(Vec::new()) })
         } else if text.contains("INSERT") {
             let highest = self.raise(holder, transaction, statement)?;
             let row =
@@ -184,8 +188,8 @@ impl<'a> Holder<'a> {
 
         let next = match step {
             _ if self.opening.is_some() => {
-                let answer = self.continue_opening(database, &mut transaction);
-                Some(answer.map_or(step, |answer| self.answer(&mut attempt, answer)))
+                let next = self.continue_opening(database, &mut attempt, &mut transaction);
+                Some(next.unwrap_or(step))
             }
             Step::Send(statement) => {
                 let answer = database.execute(self.token, &mut transaction, &statement);
@@ -206,30 +210,36 @@ impl<'a> Holder<'a> {
         self.current = next.map(|step| (attempt, step, transaction));
     }
 
-    /// Returns the opening's first error or last row, or `None` while one of its statements waits.
+    /// Returns the step after the opening, or `None` while one of its statements waits.
     fn continue_opening(
         &mut self,
         database: &mut Database,
+        attempt: &mut Attempt,
         transaction: &mut Transaction,
-    ) -> Option<Result<Vec<String>, &'static str>> {
+    ) -> Option<Step<'a>> {
         let opening = self.opening.as_mut()?;
-        let mut answer = Ok(Vec::new());
+        let mut last_row = Vec::new();
+        let mut error = None;
         for place in &mut opening.statements {
-            if answer.is_ok()
-                && let Some(statement) = place
-            {
-                answer = database.execute(self.token, transaction, statement)?;
-                *place = None;
+            let Some(statement) = place.filter(|_| error.is_none()) else { continue };
+            match database.execute(self.token, transaction, &statement)? {
+                Ok(row) if row.is_empty() => {}
+                Ok(row) => last_row = row,
+                Err(state) => error = Some(state),
             }
+            *place = None;
         }
 
-        if opening.commits && answer.is_ok() {
+        if opening.commits && error.is_none() {
+            assert_eq!(transaction.fence, Some(self.token.get()), "a stale install commits");
             database.commit(self.token, transaction);
             // Nothing is left that a later commit could keep.
             transaction.has_failed = true;
         }
         self.opening = None;
-        Some(answer)
+
+        let row: Vec<_> = last_row.iter().map(String::as_str).collect();
+        Some(attempt.opened(&self.call, &row, error))
     }
 
     fn answer(&self, attempt: &mut Attempt, answer: Result<Vec<String>, &str>) -> Step<'a> {

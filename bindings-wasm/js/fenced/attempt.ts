@@ -118,8 +118,8 @@ export class Attempt {
     this.#owner.beforeStatement();
     return {
       ...message,
-      answered: (result) => {
-        this.#opened = "row" in result ? result : this.#failed(result.error);
+      answered: ({ row, failure }) => {
+        this.#opened = failure ? { ...this.#failed(failure.error), row } : { row };
       },
     };
   }

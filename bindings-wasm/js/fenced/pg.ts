@@ -185,7 +185,7 @@ async function sendOpening(
   }
 
   answered(result);
-  return commits && "row" in result ? "committed" : "open";
+  return commits && !result.failure ? "committed" : "open";
 }
 
 /** Returns a function that removes the listener. It stays on a client that has failed, which emits twice. @internal */

@@ -15,8 +15,15 @@ interface Writer {
   sync(): void;
 }
 
-/** The last row of a pipeline, as text, or its first error. @internal */
-export type PipelineResult = { row: string[] } | { error: unknown };
+type Callback = (error: unknown, result?: object) => void;
+
+/** @internal */
+export interface PipelineResult {
+  /** The last row that any statement has returned, as text. */
+  row: string[];
+  /** Set if a statement has failed. */
+  failure?: { error: unknown };
+}
 
 /**
  * Sends `statements`, provided that the client is in no transaction when their turn comes.
@@ -27,6 +34,8 @@ export type PipelineResult = { row: string[] } | { error: unknown };
 export async function sendPipeline(client: any, statements: FencedStatement[]): Promise<PipelineResult | undefined> {
   // Before version 8.2, `pg` builds all messages in one `writer`, so each would overwrite those that are still unsent.
   if (typeof client.constructor?.Query !== "function" || client.connection.writer) return undefined;
+  // The application's own wrapper may react to the text `BEGIN`, as to set a role.
+  if (Object.hasOwn(client, "query")) return undefined;
 
   let isSent = false;
   let hasEnded = false;
@@ -38,16 +47,20 @@ export async function sendPipeline(client: any, statements: FencedStatement[]): 
     return undefined;
   };
 
+  const result: PipelineResult = { row: [] };
   try {
     // With that option, a query is written before the replies to earlier ones have shown the status.
     if (client.pipeline && !client.readyForQuery) await client.query("");
 
-    const { query, row } = customQuery(client, statements, submit);
-    // The application may have wrapped this method, so only its failure counts.
-    await client.query(query);
-    return isSent ? { row: await row } : undefined;
+    const { query, answered } = customQuery(client, statements, submit, (row) => (result.row = row));
+    // An instrumentation may have wrapped this method, so that it resolves early, or never.
+    await Promise.race([client.query(query), answered]);
+    if (!isSent) return undefined;
+
+    await answered;
+    return result;
   } catch (error) {
-    return isSent ? { error } : undefined;
+    return isSent ? { ...result, failure: { error } } : undefined;
   } finally {
     hasEnded = true;
   }
@@ -74,38 +87,46 @@ function write(writer: Writer, statements: FencedStatement[]): void {
   }
 }
 
-/** Returns a query for `client.query`, and the promise of its last row. */
+/** Returns a query for `client.query`, and a promise that settles with the server's answer. */
 function customQuery(
   client: any,
   statements: FencedStatement[],
   submit: (writer: Writer) => Error | undefined,
-): { query: object; row: Promise<string[]> } {
+  onRow: (row: string[]) => void,
+): { query: object; answered: Promise<unknown> } {
   // Logs and traces show this text. As a comment, it does no harm if a wrapper sends it instead of the query.
   const text = `/* ${statements.map((statement) => statement.text).join("; ")} */`;
   // With `pipeline: true`, the client takes only queries of its own class.
   const query = new client.constructor.Query(text);
 
-  let lastRow: string[] = [];
-  const result = new Promise((resolve, reject) => {
-    // A client with a `query_timeout` wraps it, to clear its timer.
-    query.callback = (error: unknown) => (error ? reject(error) : resolve({ rows: [] }));
+  let settle!: Callback;
+  const answered = new Promise((resolve, reject) => {
+    settle = (error, result) => (error ? reject(error) : resolve(result));
   });
-  const row = result.then(() => lastRow);
   // Nobody awaits it if the query is refused.
-  row.catch(() => {});
+  answered.catch(() => {});
 
+  // A client with a `query_timeout` wraps the callback to clear its timer, and an instrumentation may copy the query.
+  const finish = (submitted: { callback?: Callback }, error?: unknown) => {
+    const result = error ? undefined : { rows: [], fields: [], rowCount: 0 };
+    submitted.callback?.(error, result);
+    settle(error, result);
+  };
   Object.assign(query, {
+    callback: settle,
     submit,
     handleRowDescription() {},
     handleCommandComplete() {},
-    handleDataRow({ fields }: { fields: string[] }) {
-      lastRow = fields;
+    handleDataRow: ({ fields }: { fields: string[] }) => onRow(fields),
+    handleError(this: object, error: unknown) {
+      finish(this, error);
     },
-    handleError: (error: unknown) => query.callback(error),
-    handleReadyForQuery: () => query.callback(),
+    handleReadyForQuery(this: object) {
+      finish(this);
+    },
   });
 
   // The client returns a custom query itself, where a wrapper expects a promise.
-  for (const method of ["then", "catch", "finally"] as const) query[method] = result[method].bind(result);
-  return { query, row };
+  for (const method of ["then", "catch", "finally"] as const) query[method] = answered[method].bind(answered);
+  return { query, answered };
 }

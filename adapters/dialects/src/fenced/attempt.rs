@@ -88,8 +88,8 @@ impl Attempt {
     }
 
     /// Replaces the first step with the statements up to the check of the first fence, which the
-    /// driver sends in one request with `BEGIN`. Their first error, or else the last one's row, goes
-    /// to [`next`](Self::next). Returns `None` if the first step stands.
+    /// driver sends in one request with `BEGIN`. Their response goes to
+    /// [`opened`](Self::opened). Returns `None` if the first step stands.
     ///
     /// The driver must have proved that its connection is in no transaction, or the opening could
     /// commit the application's. No statement may run after one that has failed.
@@ -100,16 +100,35 @@ impl Attempt {
         }
 
         let Step::Send(raise) = self.raise(call, 0) else { return None };
+
+        // Only the install of one fence can be judged by the server, and so commit at once.
+        let installed = match call.claims {
+            [claim] if self.is_install() => Some(*claim),
+            _ => None,
+        };
+        self.commits_at_once = installed.is_some();
+
         let statements = [
             self.isolation(call).map(statements::set_isolation),
             Some(statements::limit_postgres_wait(self.wait)),
             Some(raise),
+            installed.map(statements::reject_stale),
         ];
-
-        // A stale token leaves its own fence as it is, so its install may commit before it is judged.
-        // With several fences, that would raise the others for a holder that is then rejected.
-        self.commits_at_once = self.is_install() && call.claims.len() == 1;
         Some(Opening { statements, commits: self.commits_at_once })
+    }
+
+    /// Handles the response to an [`opening`](Self::opening): the last `row` that it has returned,
+    /// and the SQLSTATE if it has failed.
+    #[must_use]
+    pub fn opened<'a>(&mut self, call: &Call<'a>, row: &[&str], error: Option<&str>) -> Step<'a> {
+        // After a rejection, the fence's row says which token is installed.
+        let is_rejected = self.commits_at_once && error == Some(statements::REJECTED);
+        self.commits_at_once &= error.is_none();
+
+        match error {
+            Some(code) if !is_rejected => self.next(call, Answer::Error(code)),
+            Some(_) | None => self.next(call, Answer::Done { row, is_autocommit: false }),
+        }
     }
 
     /// Handles the response to the last statement.

@@ -130,7 +130,7 @@ impl From<Stage> for Progress {
 #[derive(Clone, Copy, Debug)]
 pub struct Opening<'a> {
     /// The statements, in order.
-    pub statements: [Option<Statement<'a>>; 3],
+    pub statements: [Option<Statement<'a>>; 4],
     /// Whether `COMMIT` follows them in the same request. If that request succeeds, the transaction
     /// has ended, so the driver neither commits nor rolls back at the next [`Step`].
     pub commits: bool,

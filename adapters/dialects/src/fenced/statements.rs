@@ -197,6 +197,18 @@ pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {
     })
 }
 
+/// The SQLSTATE with which [`reject_stale`] fails: a division by zero.
+pub(super) const REJECTED: &str = "22012";
+
+/// Returns no row, or fails if the claim is stale.
+///
+/// Such an install would leave the token as it is, but its commit would still be a write. That makes
+/// the real holder's transaction fail above `READ COMMITTED`, and waits for a synchronous standby.
+pub(super) fn reject_stale(claim: Claim<'_>) -> Statement<'_> {
+    let text = on_primary!(include_str!("postgres_reject_stale.sql"));
+    Statement::new(text, &[Value::Number(claim.token.get()), Value::Key(claim.name)])
+}
+
 /// Fails, or returns another ID, unless the transaction that was checked is still open.
 pub(super) const fn verify(server: Server) -> Statement<'static> {
     Statement::plain(match server {
