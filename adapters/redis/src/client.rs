@@ -17,7 +17,7 @@ use crate::{
     holders::HolderRecords,
     key_options::KeyOptions,
     nodes::Nodes,
-    wakeups::Wakeups,
+    wakeups::{Topic, Wakeups},
 };
 
 /// What every request of a [`RedisStore`](crate::RedisStore) needs.
@@ -42,7 +42,7 @@ impl Client {
         let Some(seniority) = reservations::long_waiter(&call) else {
             return self.send(call).await;
         };
-        let waiters = &self.wakeups.waiters;
+        let waiters = &self.wakeups.releases.waiters;
         // Boxed, so that it does not enlarge the future of every request.
         let execute =
             Box::pin(reservations::execute(self, waiters, call.lock.as_bytes(), call, seniority));
@@ -62,14 +62,14 @@ impl Client {
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
     pub(crate) async fn watch(&self, key: &[u8], call: Call<'_>) -> Result<Answer, StoreError> {
         self.resubscribe();
-        let waiters = &self.wakeups.waiters;
+        let waiters = &self.wakeups.releases.waiters;
         let nonce = call.request.nonce();
         if let RequestKind::Unwatch { .. } = call.request {
             waiters.remove(key, nonce);
             return Ok(Reply::Released.into());
         }
         let waiter = waiters.add(key, nonce, call.notices);
-        self.nodes.listen(call.time_left).await?;
+        self.nodes.listen(Topic::Releases, call.time_left).await?;
         waiter.keep();
         Ok(Reply::Watching.into())
     }
@@ -93,11 +93,11 @@ impl Client {
     /// from another, so its own requests do not restore that connection.
     pub(crate) fn resubscribe(&self) {
         if self.layout == Layout::Cluster
-            && !self.wakeups.waiters.is_empty()
+            && self.wakeups.has_waiters()
             && self.nodes.needs_subscription()
         {
             let nodes = Arc::clone(&self.nodes);
-            spawn(async move { timeout(timeouts::DEFAULT, nodes.listen(None)).await });
+            spawn(async move { timeout(timeouts::DEFAULT, nodes.restore_subscription()).await });
         }
     }
 
@@ -120,7 +120,7 @@ impl Client {
 
 impl Reservable for Client {
     fn has_wake_ups(&self) -> bool {
-        self.nodes.is_subscribed()
+        self.nodes.is_subscribed(Topic::Releases)
     }
 
     async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {

@@ -29,6 +29,7 @@ mod settings;
 mod shared;
 mod store;
 mod subscriber;
+mod subscriptions;
 mod tickets;
 mod transport;
 mod url;

@@ -27,6 +27,7 @@ use crate::{
     fallback::{Request, args},
     server::Server,
     settings::text,
+    wakeups::Topic,
 };
 
 /// How many redirects one command follows while a cluster is being resharded.
@@ -88,8 +89,8 @@ impl Nodes {
     }
 
     /// Returns whether wake-ups arrive at the moment.
-    pub(crate) fn is_subscribed(&self) -> bool {
-        self.entry().current().is_some_and(|open| open.subscriber.is_subscribed())
+    pub(crate) fn is_subscribed(&self, topic: Topic) -> bool {
+        self.entry().current().is_some_and(|open| open.subscriber.is_subscribed(topic))
     }
 
     /// Returns the open connection to a server that is not in a cluster.
@@ -98,7 +99,11 @@ impl Nodes {
     }
 
     /// Subscribes to wake-ups. It fails only if the server cannot be reached for requests either.
-    pub(crate) async fn listen(&self, time_left: Option<Duration>) -> Result<(), StoreError> {
+    pub(crate) async fn listen(
+        &self,
+        topic: Topic,
+        time_left: Option<Duration>,
+    ) -> Result<(), StoreError> {
         self.has_listened.store(true, Ordering::Relaxed);
         let entry = self.entry();
         let connection = self.connection(&entry, time_left).await?;
@@ -106,17 +111,39 @@ impl Nodes {
         // Allow only half the time, so that the request does not time out because of the
         // subscriber's connection.
         let limit = time_left.unwrap_or(timeouts::DEFAULT) / 2;
-        entry.connector().subscriber(&connection).subscribe(limit).await;
+        entry.connector().subscriber(&connection).subscribe(topic, limit).await;
         Ok(())
     }
 
     /// Subscribes to wake-ups without waiting for that.
-    pub(crate) fn listen_in_background(&self) {
+    pub(crate) fn listen_in_background(&self, topic: Topic) {
         self.has_listened.store(true, Ordering::Relaxed);
         let entry = self.entry();
         if let Some(connection) = entry.current() {
-            entry.connector().subscriber(&connection).start();
+            entry.connector().subscriber(&connection).start(topic);
         }
+    }
+
+    /// Connects to the entry, and subscribes there for those who wait.
+    pub(crate) async fn restore_subscription(&self) -> Result<(), StoreError> {
+        let entry = self.entry();
+        let connection = self.connection(&entry, None).await?;
+        entry.connector().subscriber(&connection).restore();
+        Ok(())
+    }
+
+    /// If the subscription to `topic` is being ended, returns a future that waits for that, for at
+    /// most half of `time_left`.
+    pub(crate) fn ending_subscription(
+        &self,
+        topic: Topic,
+        time_left: Option<Duration>,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        if !self.has_listened.load(Ordering::Relaxed) {
+            return None;
+        }
+        let limit = time_left.unwrap_or(timeouts::DEFAULT) / 2;
+        self.entry().current()?.subscriber.ending(topic, limit)
     }
 
     /// Returns the servers that have keys, in the order of their addresses.

@@ -3,8 +3,9 @@
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{self as dialect, Arg, Layout, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
+use tokio::time::Instant;
 
-use crate::client::Client;
+use crate::{client::Client, wakeups::Topic};
 
 const REFUSED_FOR_NOW: Failure = Failure::Refused { permanent: false, retry_after: None };
 
@@ -39,10 +40,10 @@ pub(crate) async fn execute(
     call: Call<'_>,
 ) -> Result<Answer, StoreError> {
     client.resubscribe();
-    let Call { request, time_left, notices, .. } = call;
+    let Call { request, mut time_left, notices, .. } = call;
     // A watch waits for the subscription, which an enqueue does not.
     if let RequestKind::Watch { .. } = request {
-        client.nodes.listen(time_left).await?;
+        client.nodes.listen(Topic::HandOffs, time_left).await?;
         return Ok(Reply::Watching.into());
     }
 
@@ -58,13 +59,20 @@ pub(crate) async fn execute(
     let lock = call.lock.as_bytes();
     let key = key(lock);
     let nonce = request.nonce();
-    let waiters = &client.wakeups.waiters;
+    let waiters = &client.wakeups.hand_offs.waiters;
     let waiter_key = Arg::from(nonce);
     let waiter_key = waiter_key.as_bytes();
     let was_waiting = waiters.contains(waiter_key);
     if let RequestKind::Enqueue { .. } = request {
         // Even without a reply the waiter may be in the queue, until it releases.
         waiters.add(waiter_key, nonce, notices).keep();
+        // The script would find the subscription that is about to end, and the next release would
+        // then take this waiter for dead and skip it.
+        if let Some(ending) = client.nodes.ending_subscription(Topic::HandOffs, time_left) {
+            let started = Instant::now();
+            Box::pin(ending).await;
+            time_left = time_left.map(|left| left.saturating_sub(started.elapsed()));
+        }
     } else if let RequestKind::Release { .. } = request {
         waiters.remove(waiter_key, nonce);
     }
@@ -98,7 +106,7 @@ pub(crate) async fn execute(
         waiters.remove(waiter_key, nonce);
     }
     if let Ok(Reply::Enqueued { .. } | Reply::NotYet { .. }) = reply {
-        client.nodes.listen_in_background();
+        client.nodes.listen_in_background(Topic::HandOffs);
     }
     Ok(reply?.into())
 }

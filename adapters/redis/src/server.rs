@@ -108,7 +108,7 @@ impl ServerConnector {
         connection.tasks.spawn(async move {
             sentinels.successor(&primary).await;
             session.close();
-            wakeups.waiters.wake_all();
+            wakeups.wake_all();
         });
         Ok(connection)
     }
@@ -122,8 +122,8 @@ impl Connector for ServerConnector {
             Some(sentinels) => self.open_primary(sentinels).await?,
             None => self.open(&self.address).await?,
         };
-        if self.listens.load(Relaxed) && !self.wakeups.waiters.is_empty() {
-            connection.subscriber.start();
+        if self.listens.load(Relaxed) {
+            connection.subscriber.restore();
         }
         Ok(connection)
     }

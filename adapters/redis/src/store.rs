@@ -262,7 +262,8 @@ impl fmt::Debug for RedisStore {
             .field("nodes", &client.nodes)
             .field("layout", &client.layout)
             .field("guarantees", guarantees)
-            .field("waiters", &client.wakeups.waiters)
+            .field("waiters", &client.wakeups.releases.waiters)
+            .field("queued", &client.wakeups.hand_offs.waiters)
             .finish_non_exhaustive()
     }
 }

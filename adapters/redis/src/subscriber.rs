@@ -1,20 +1,22 @@
 //! Receives wake-ups on a second connection, so that no message can be taken for a request's reply.
 //!
-//! No lock request waits for that connection. While it is missing, waiters poll.
+//! No lock request depends on that connection. While it is missing, waiters poll.
+//!
+//! A channel is subscribed to only while somebody waits for it, and briefly afterwards, because the
+//! server sends every release to every subscriber. A waiter registers before it reads the [`State`],
+//! and a subscription ends only if nobody is registered while the state is locked. So a new waiter
+//! either keeps the subscription, or sees that it must ask for another.
 
 use std::{
     convert::Infallible,
     pin::pin,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use futures_util::{
     StreamExt as _,
-    future::{Either, select},
+    future::{Either, select, try_join},
 };
 use redis::{
     RedisError,
@@ -22,10 +24,10 @@ use redis::{
 };
 use tenure_core::Failure;
 use tenure_store::StoreError;
-use tenure_support::timeouts;
+use tenure_support::{LISTEN_LINGER, timeouts};
 use tokio::{
     runtime::Handle,
-    sync::{Notify, watch},
+    sync::watch,
     task::JoinSet,
     time::{Instant, sleep_until, timeout},
 };
@@ -33,14 +35,21 @@ use tokio::{
 use crate::{
     failure::{connection_lost, is_permanent, reply_of, server_error},
     session::Session,
+    subscriptions::{Phase, State},
     transport::{self, Stream},
-    wakeups::Wakeups,
+    wakeups::{Topic, Wakeups},
 };
 
 /// The least time between two connects, so that a full server does not get one with every poll.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The subscription beside one [`Session`]. It connects at the first wait, and ends when it is
+/// How long the connection stays open without a subscription.
+const MAX_IDLE: Duration = Duration::from_secs(60);
+
+/// The longest that a request waits for a subscription to end, since the connection may hang.
+const MAX_ENDING: Duration = Duration::from_secs(1);
+
+/// The subscriptions beside one [`Session`]. It connects when somebody waits, and ends when it is
 /// dropped.
 pub(crate) struct Subscriber {
     shared: Arc<Shared>,
@@ -54,118 +63,144 @@ struct Shared {
     session: Arc<Session>,
     wakeups: Arc<Wakeups>,
     state: watch::Sender<State>,
-    /// Tells the task that a waiter needs a channel.
-    needed: Notify,
-    /// Whether waiters rely on a subscription that is not active, and may miss a wake-up.
-    has_gap: AtomicBool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
-    Connecting,
-    /// It receives this many of [`Wakeups::channels`].
-    Subscribed(usize),
-    Failed,
 }
 
 impl Subscriber {
     pub(crate) fn new(session: Arc<Session>, wakeups: Arc<Wakeups>) -> Self {
-        let shared = Shared {
-            session,
-            wakeups,
-            state: watch::Sender::new(State::Connecting),
-            needed: Notify::new(),
-            has_gap: AtomicBool::new(false),
-        };
+        let shared = Shared { session, wakeups, state: watch::Sender::default() };
         Self { shared: Arc::new(shared), runtime: Handle::current(), task: OnceLock::new() }
     }
 
-    /// Waits up to `limit` for the subscription. If it comes later, it wakes every waiter.
-    pub(crate) async fn subscribe(&self, limit: Duration) {
-        let complete = self.shared.complete_state();
-        let mut state = self.shared.state.subscribe();
-        if *state.borrow() == complete {
+    /// Waits up to `limit` for the subscription. If it comes later, it wakes its waiters.
+    pub(crate) async fn subscribe(&self, topic: Topic, limit: Duration) {
+        if !self.shared.state.send_if_modified(|state| state[topic].request()) {
             return;
         }
 
-        self.notify_task();
-        let has_outcome = |state: &State| *state == complete || *state == State::Failed;
-        drop(timeout(limit, state.wait_for(has_outcome)).await);
-        self.start();
+        self.spawn_task();
+        let has_outcome = |state: &State| state[topic].phase == Phase::Active || state.has_failed;
+        drop(timeout(limit, self.shared.until(has_outcome)).await);
+        self.start(topic);
     }
 
-    /// Subscribes in the background, unless the subscription is complete. Once it is, every waiter
-    /// is woken, in case it missed a wake-up.
-    pub(crate) fn start(&self) {
-        // The task cannot change the state while it is borrowed, so it does not miss the gap.
-        let state = self.shared.state.borrow();
-        if *state != self.shared.complete_state() {
-            self.shared.has_gap.store(true, Ordering::Relaxed);
-            self.notify_task();
+    /// Subscribes in the background, unless the subscription is active. Once it is, its waiters
+    /// are woken, in case they missed a wake-up.
+    pub(crate) fn start(&self, topic: Topic) {
+        if self.shared.state.send_if_modified(|state| state[topic].request_after_gap()) {
+            self.spawn_task();
         }
+    }
+
+    /// Starts the subscriptions of those who already wait.
+    pub(crate) fn restore(&self) {
+        for topic in self.shared.wakeups.awaited() {
+            self.start(topic);
+        }
+    }
+
+    /// If the subscription is being ended, returns a future that waits up to `limit` for that.
+    pub(crate) fn ending(
+        &self,
+        topic: Topic,
+        limit: Duration,
+    ) -> Option<impl Future<Output = ()> + use<>> {
+        if self.shared.state.borrow()[topic].phase != Phase::Ending {
+            return None;
+        }
+        let mut state = self.shared.state.subscribe();
+        Some(async move {
+            let ended = state.wait_for(|state| state[topic].phase != Phase::Ending);
+            drop(timeout(limit.min(MAX_ENDING), ended).await);
+        })
     }
 
     pub(crate) fn has_started(&self) -> bool {
         self.task.get().is_some()
     }
 
-    pub(crate) fn is_subscribed(&self) -> bool {
-        matches!(*self.shared.state.borrow(), State::Subscribed(1..))
+    pub(crate) fn is_subscribed(&self, topic: Topic) -> bool {
+        self.shared.state.borrow()[topic].phase == Phase::Active
     }
 
-    fn notify_task(&self) {
+    fn spawn_task(&self) {
         self.task.get_or_init(|| {
             let mut task = JoinSet::new();
             task.spawn_on(Arc::clone(&self.shared).run(), &self.runtime);
             task
         });
-        self.shared.needed.notify_one();
     }
 }
 
 impl Shared {
-    /// Returns the state in which every waiter gets its wake-ups.
-    fn complete_state(&self) -> State {
-        State::Subscribed(self.wakeups.channels().count())
-    }
-
-    /// Keeps a subscription open. One that has failed is replaced only if somebody waits.
+    /// Keeps a connection open while it is needed. One that has failed is replaced only if somebody
+    /// waits.
     async fn run(self: Arc<Self>) {
         loop {
+            self.request_for_waiters();
             let started = Instant::now();
-            let Err(error) = self.receive().await;
-            self.state.send_replace(State::Failed);
-            self.has_gap.store(true, Ordering::Relaxed);
-            if is_permanent(&error) {
-                tracing::warn!(%error, "the server refuses wake-ups, so waiters poll");
-                return;
-            }
-            tracing::debug!(%error, "waiters poll until wake-ups are restored");
+            if let Err(error) = self.receive().await {
+                self.state.send_modify(State::fail);
+                if is_permanent(&error) {
+                    tracing::warn!(%error, "the server refuses wake-ups, so waiters poll");
+                    return;
+                }
+                tracing::debug!(%error, "waiters poll until wake-ups are restored");
 
-            sleep_until(started + RECONNECT_INTERVAL).await;
-            if self.wakeups.waiters.is_empty() {
-                self.needed.notified().await;
+                sleep_until(started + RECONNECT_INTERVAL).await;
+                self.request_for_waiters();
             }
+
+            self.until(|state| !state.is_idle()).await;
             // The session's replacement has its own subscriber, and may be on another server.
             if !self.session.is_healthy() {
+                self.state.send_modify(State::fail);
                 return;
             }
-            self.state.send_replace(State::Connecting);
+            self.state.send_modify(|state| state.has_failed = false);
         }
     }
 
-    /// Connects, and passes messages on until the connection fails.
-    async fn receive(&self) -> Result<Infallible, StoreError> {
+    /// Requests the subscriptions that waiters had on an earlier connection.
+    fn request_for_waiters(&self) {
+        self.state.send_modify(|state| {
+            for topic in self.wakeups.awaited() {
+                if !state[topic].is_requested {
+                    state[topic].request_after_gap();
+                }
+            }
+        });
+    }
+
+    async fn until(&self, condition: impl FnMut(&State) -> bool) {
+        // It cannot fail, because `self` has the sender.
+        drop(self.state.subscribe().wait_for(condition).await);
+    }
+
+    /// Connects, and passes messages on until the connection fails or has been idle for long.
+    async fn receive(&self) -> Result<(), StoreError> {
         let address = self.session.address();
         let connecting = timeouts::connection(address, address.connect_timeout, self.connect());
         let (commands, messages) = connecting.await?.split();
 
-        let subscribing = pin!(self.add_channels(commands));
+        let releases = self.serve(Topic::Releases, commands.clone());
+        let hand_offs = self.serve(Topic::HandOffs, commands);
+        let serving = pin!(try_join(releases, hand_offs));
         let forwarding = pin!(self.forward(messages));
-        match select(subscribing, forwarding).await {
-            Either::Left((failed, _)) => failed,
-            Either::Right(_) => {
+        let idle = pin!(self.until_long_idle());
+        match select(select(serving, forwarding), idle).await {
+            Either::Left((Either::Left((Err(error), _)), _)) => Err(error),
+            Either::Left((Either::Right(_), _)) => {
                 Err(StoreError::not_sent(format!("{address}: the connection for wake-ups ended")))
+            }
+            Either::Right(_) => Ok(()),
+        }
+    }
+
+    async fn until_long_idle(&self) {
+        loop {
+            self.until(State::is_idle).await;
+            if timeout(MAX_IDLE, self.until(|state| !state.is_idle())).await.is_err() {
+                return;
             }
         }
     }
@@ -180,22 +215,65 @@ impl Shared {
         opened.map_err(|error| self.explain(&error).with_failure(Failure::NotSent))
     }
 
-    /// Subscribes to each channel when it is first needed.
-    async fn add_channels(&self, mut commands: PubSubSink) -> Result<Infallible, StoreError> {
-        let mut subscribed = 0;
+    /// Subscribes to `topic` whenever that is requested, until its waiters have left.
+    async fn serve(
+        &self,
+        topic: Topic,
+        mut commands: PubSubSink,
+    ) -> Result<Infallible, StoreError> {
+        let channel = &self.wakeups.channel(topic).name;
         loop {
-            let Some(channel) = self.wakeups.channels().nth(subscribed) else {
-                self.needed.notified().await;
-                continue;
-            };
+            self.until(|state| state[topic].is_requested).await;
             timeouts::reply(self.session.address(), self.add_channel(&mut commands, channel))
                 .await?;
+            self.activate(topic);
+            self.end_when_unused(topic, &mut commands).await?;
+        }
+    }
 
-            subscribed += 1;
-            self.state.send_replace(State::Subscribed(subscribed));
-            if self.has_gap.swap(false, Ordering::Relaxed) {
-                self.wakeups.waiters.wake_all();
+    fn activate(&self, topic: Topic) {
+        let mut had_gap = false;
+        self.state.send_modify(|state| had_gap = state[topic].activate());
+        if had_gap {
+            self.wakeups.channel(topic).waiters.wake_all();
+        }
+    }
+
+    /// Unsubscribes once nobody has waited for a while. If the server refuses that, it returns an
+    /// error, so that the subscription ends with the connection.
+    async fn end_when_unused(
+        &self,
+        topic: Topic,
+        commands: &mut PubSubSink,
+    ) -> Result<(), StoreError> {
+        let channel = self.wakeups.channel(topic);
+        loop {
+            channel.waiters.idle_for(LISTEN_LINGER).await;
+            let is_ending = self.state.send_if_modified(|state| {
+                let is_unused = channel.waiters.is_empty();
+                if is_unused {
+                    state[topic].phase = Phase::Ending;
+                }
+                is_unused
+            });
+            if !is_ending {
+                continue;
             }
+
+            let unsubscribing =
+                async { Ok::<_, StoreError>(commands.unsubscribe(&channel.name).await) };
+            let Err(cause) = timeouts::reply(self.session.address(), unsubscribing).await? else {
+                self.state.send_modify(|state| state[topic].phase = Phase::Inactive);
+                return Ok(());
+            };
+
+            // Waiters still need the connection, and in a queue they would lose their places.
+            let is_refusal = reply_of(&cause).is_some();
+            let Some(awaited) = self.wakeups.awaited().next().filter(|_| is_refusal) else {
+                return Err(self.explain(&cause).with_failure(Failure::NotSent));
+            };
+            self.activate(topic);
+            self.wakeups.channel(awaited).waiters.idle_for(LISTEN_LINGER).await;
         }
     }
 

@@ -13,19 +13,28 @@ use crate::key_options::KeyOptions;
 /// Passes the messages of the store's channels to its waiters.
 #[derive(Default)]
 pub(crate) struct Wakeups {
-    /// The waiters by lock name, or with a queue by nonce in hexadecimal. Readers and permits have
-    /// keys of their own.
-    pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
-    channel: Vec<u8>,
-    /// The channel of releases. Without a queue it is the same as `channel`.
-    releases: Vec<u8>,
+    /// Its waiters are registered by lock name. Readers and permits have keys of their own.
+    pub(crate) releases: Channel,
+    /// Its waiters are registered by nonce in hexadecimal. Only a store with a fair queue uses it.
+    pub(crate) hand_offs: Channel,
     keys: KeyOptions,
-    /// Whether the store has a fair queue.
-    queued: bool,
     /// Whether a reader has ever waited.
     readers: AtomicBool,
     /// Whether a permit has ever been waited for.
     permits: AtomicBool,
+}
+
+/// Selects one of the store's channels.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Releases,
+    HandOffs,
+}
+
+#[derive(Default)]
+pub(crate) struct Channel {
+    pub(crate) name: Vec<u8>,
+    pub(crate) waiters: Waiters<Vec<u8>, Waiter>,
 }
 
 pub(crate) struct Waiter {
@@ -35,13 +44,41 @@ pub(crate) struct Waiter {
     handed: Option<Token>,
 }
 
+impl Topic {
+    pub(crate) const ALL: [Self; 2] = [Self::Releases, Self::HandOffs];
+}
+
 impl Wakeups {
-    /// With a `client`, the messages are hand-offs from a queue. Otherwise they announce releases.
+    /// `client` is the store's ID in queues, if it has a fair queue.
     pub(crate) fn new(keys: KeyOptions, client: Option<Client>) -> Self {
-        let channel = client.map_or_else(|| Arg::from(CHANNEL), Client::channel);
-        let channel = [keys.prefix().as_bytes(), channel.as_bytes()].concat();
-        let releases = [keys.prefix(), CHANNEL].concat().into_bytes();
-        Self { channel, releases, keys, queued: client.is_some(), ..Self::default() }
+        let channel = |name: Arg<'_>| Channel {
+            name: [keys.prefix().as_bytes(), name.as_bytes()].concat(),
+            waiters: Waiters::default(),
+        };
+        let releases = channel(CHANNEL.into());
+        let hand_offs = client.map(Client::channel).map(channel).unwrap_or_default();
+        Self { releases, hand_offs, keys, ..Self::default() }
+    }
+
+    pub(crate) const fn channel(&self, topic: Topic) -> &Channel {
+        match topic {
+            Topic::Releases => &self.releases,
+            Topic::HandOffs => &self.hand_offs,
+        }
+    }
+
+    /// Returns the topics that somebody waits for.
+    pub(crate) fn awaited(&self) -> impl Iterator<Item = Topic> {
+        Topic::ALL.into_iter().filter(|topic| !self.channel(*topic).waiters.is_empty())
+    }
+
+    pub(crate) fn has_waiters(&self) -> bool {
+        self.awaited().next().is_some()
+    }
+
+    pub(crate) fn wake_all(&self) {
+        self.releases.waiters.wake_all();
+        self.hand_offs.waiters.wake_all();
     }
 
     /// Starts passing releases to readers, and returns the key for those that wait for `lock`.
@@ -56,32 +93,23 @@ impl Wakeups {
         permits_key(lock)
     }
 
-    /// Returns the channels to subscribe to. A store with a queue needs a second one once a reader
-    /// has waited.
-    pub(crate) fn channels(&self) -> impl Iterator<Item = &[u8]> {
-        let has_second = self.queued && self.readers.load(Ordering::Relaxed);
-        let second = has_second.then_some(self.releases.as_slice());
-        [self.channel.as_slice()].into_iter().chain(second)
-    }
-
     /// Handles a published message, which is either a hand-off to one waiter or a release.
     pub(crate) fn receive(&self, channel: &[u8], payload: &[u8]) {
-        if self.queued && channel == self.channel {
+        if channel == self.hand_offs.name {
             let Some(Turn { nonce, token }) = Turn::read(payload) else { return };
             let hand = |waiter: &mut Waiter| waiter.handed = Some(token);
-            self.waiters.wake_with(Arg::from(nonce).as_bytes(), hand);
-        } else if channel == self.releases
+            self.hand_offs.waiters.wake_with(Arg::from(nonce).as_bytes(), hand);
+        } else if channel == self.releases.name
             && let Some(lock) = self.keys.namespace().ok().and_then(|keys| keys.lock_name(payload))
         {
-            if !self.queued {
-                self.waiters.wake_one(lock);
-            }
+            let waiters = &self.releases.waiters;
+            waiters.wake_one(lock);
             if self.readers.load(Ordering::Relaxed) {
-                self.waiters.wake_with(readers_key(lock).as_slice(), |_| {});
+                waiters.wake_with(readers_key(lock).as_slice(), |_| {});
             }
             // The driver lets one caller wait for each limit, so all of them are woken.
             if self.permits.load(Ordering::Relaxed) {
-                self.waiters.wake_with(permits_key(Role::split(lock).0).as_slice(), |_| {});
+                waiters.wake_with(permits_key(Role::split(lock).0).as_slice(), |_| {});
             }
         }
     }
@@ -90,7 +118,7 @@ impl Wakeups {
     /// at which it first enqueued.
     pub(crate) fn take_hand_off(&self, nonce: Nonce) -> Option<(Token, Instant)> {
         let handed = |waiter: &Waiter| Some((waiter.handed?, waiter.since));
-        self.waiters.take_if(Arg::from(nonce).as_bytes(), handed)
+        self.hand_offs.waiters.take_if(Arg::from(nonce).as_bytes(), handed)
     }
 }
 

@@ -11,6 +11,7 @@ mod crowd;
 mod disabled_commands;
 mod errors;
 mod fence;
+mod idle_subscriber;
 mod leaders;
 mod lease;
 mod permits;

@@ -16,7 +16,7 @@ pub(crate) async fn send_shared(
     send_shared_with(store, lock, request, &ignore_notices()).await
 }
 
-async fn send_shared_with(
+pub(crate) async fn send_shared_with(
     store: &RedisStore,
     lock: &LockName,
     request: RequestKind,
