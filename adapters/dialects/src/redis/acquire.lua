@@ -1,4 +1,3 @@
-local value = redis.pcall('GET', KEYS[1])
 if value then
     if value.err then return value end
     local nonce, token = string.match(value, '^([0-9a-f]+):([1-9]%d*)$')

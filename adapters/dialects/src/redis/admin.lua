@@ -25,7 +25,13 @@ if string.sub(value, 1, 7) == 'shared:' then
     local time = try('TIME')
     if failed(time) then return time end
     now = time[1] * 1000000 + time[2]
-    grants = decode(value, now)
+    local list = read_list(value, now)
+    if list then
+        grants = {}
+        for nonce, token, expiry in string.gmatch(table.concat(list), ' (%x+):(%d+):(%d+)') do
+            grants[#grants + 1] = {nonce = nonce, token = token, expiry = tonumber(expiry)}
+        end
+    end
 end
 if not grants then
     local nonce, token = string.match(value, '^(' .. string.rep('[0-9a-f]', 32) .. '):([-0-9]+)$')
@@ -45,7 +51,9 @@ for index, grant in ipairs(grants) do
         return failed(set) and set or 'recorded'
     elseif verb == 'break' and grant.token == named then
         table.remove(grants, index)
-        local reply = store(grants, now, 'freed ' .. left)
+        local rest = read_list('shared:1', now)
+        for _, other in ipairs(grants) do put_reader(rest, #rest + 1, other.nonce, other.token, other.expiry) end
+        local reply = store(rest, now, 'freed ' .. left)
         if not failed(reply) then try('DEL', key) end
         return reply
     end

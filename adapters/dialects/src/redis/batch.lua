@@ -2,14 +2,31 @@
 -- that is 0. ARGV[1] is the channel of releases, and ARGV[2] the source of tokens. After those pairs comes each request's
 -- seniority, which is empty unless it is a waiter's acquire.
 -- Returns the replies, joined by commas. That of a request that failed is empty.
-local replies, keys, args = {}, {false, KEYS[1]}, {false, false, ARGV[2] == 'clock'}
-for i = 2, #KEYS do
-    local run, second = acquire, ARGV[2 * i]
-    local seniority = ARGV[2 * #KEYS + i - 1] or ''
-    if seniority ~= '' then run = acquire_in_turn end
-    if second == '0' then run, second = release, ARGV[1] end
-    keys[1], args[1], args[2] = KEYS[i], ARGV[2 * i - 1], second
-    local ended, reply = pcall(run, keys, args, seniority)
-    replies[i - 1] = ended and type(reply) == 'string' and reply or ''
+local try, keys, args = redis.pcall, KEYS, ARGV
+local counter, clock = keys[1], args[2] == 'clock'
+local reservations = counter and string.gsub(counter, '__tenure:1:token', '__tenure:1:next', 1) .. ':'
+local replies = {}
+for i = 2, #keys do
+    local lock, nonce, term = keys[i], args[2 * i - 1], args[2 * i]
+    local seniority = args[2 * #keys + i - 1] or ''
+    local value, reply = try('GET', lock), ''
+    if value and value.err then
+        -- The request has failed.
+    elseif term == '0' then
+        if not value or string.sub(value, 1, 33) ~= nonce .. ':' then
+            reply = 'gone'
+        elseif try('DEL', lock) == 1 then
+            try('PUBLISH', args[1], lock)
+            reply = 'released'
+        end
+    elseif not value and (seniority == '' or type(try('GET', reservations .. lock)) ~= 'string') then
+        local _, _, token = pcall(grant, lock, counter, nonce, term, clock)
+        if token then reply = 'granted ' .. token end
+    else
+        local run = seniority == '' and acquire or acquire_in_turn
+        local ended, result = pcall(run, {lock, counter}, {nonce, term, clock}, value, seniority)
+        if ended and type(result) == 'string' then reply = result end
+    end
+    replies[i - 1] = reply
 end
 return table.concat(replies, ',')

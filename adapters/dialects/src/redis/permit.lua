@@ -5,13 +5,16 @@
 local verb, reader, nonce, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[6]
 local first = verb == 'acquire' and 6 or 2
 
+-- It looks past a free slot, because a repeated request may own a later one.
+local keys, find, own_start = KEYS, string.find, nonce .. ':'
 local slot, token, spare
-for index = first, #KEYS do
-    local value = try('GET', KEYS[index])
-    if failed(value) then return value end
+for index = first, #keys do
+    local value = try('GET', keys[index])
     if not value then
         slot, spare = slot or index, slot
-    elseif string.sub(value, 1, 33) == nonce .. ':' then
+    elseif value.err then
+        return value
+    elseif find(value, own_start, 1, true) == 1 then
         slot, token = index, string.sub(value, 34)
         break
     end

@@ -22,7 +22,8 @@ pub(super) const HAS_CAUSES: bool = cfg!(not(target_os = "none"));
 /// Scripts return errors through `pcall`, because Redis before 7 hides the code of a raised error.
 ///
 /// The scripts used in browsers and on microcontrollers are documented here instead of in Lua
-/// comments, to keep them small.
+/// comments, to keep them small. Those that consist of several files can be read whole in this
+/// crate's folder `tests/assembled_scripts`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Script {
@@ -42,7 +43,11 @@ impl Script {
     /// Lua numbers are exact only up to 2^53. The time is joined as text for the same reason, and
     /// rounding cannot make it compare as greater than a counter that it does not exceed.
     pub const ACQUIRE: Self = script!(
-        concat!(include_str!("grant.lua"), include_str!("acquire.lua")),
+        concat!(
+            include_str!("grant.lua"),
+            include_str!("read_lock.lua"),
+            include_str!("acquire.lua")
+        ),
         "b20818d6ca3cc757d12a2034ea462f182ed27956"
     );
 
@@ -70,26 +75,29 @@ impl Script {
     const PLAIN_WAITER: Self = script!(
         concat!(
             include_str!("grant.lua"),
-            "local function acquire(KEYS, ARGV)\n",
+            include_str!("read_lock.lua"),
+            "local function acquire(KEYS, ARGV, value)\n",
             include_str!("acquire.lua"),
             "end\n",
             include_str!("reservation.lua"),
             include_str!("waiter.lua")
         ),
-        "43ac5c851a0e028340e60bfd8855f2c654b06b68"
+        "7836458fbbea79b1acc152b48daea95023619f5b"
     );
 
     const WAITER_WITH_CAUSES: Self = script!(
         concat!(
             include_str!("grant.lua"),
-            "local function acquire(KEYS, ARGV)\n",
+            include_str!("read_lock.lua"),
+            include_str!("free_lock.lua"),
+            "local function acquire(KEYS, ARGV, value)\n",
             include_str!("acquire.lua"),
             "end\n",
             include_str!("reservation.lua"),
             include_str!("refusal.lua"),
             include_str!("waiter.lua")
         ),
-        "84cccaaddc027b85dc90dc48fc7c0be6600febfd"
+        "762c9f40974da327f55ee6349155955597db61a0"
     );
 
     /// Acquires and releases a batch of locks, each as its own script would.
@@ -97,16 +105,14 @@ impl Script {
     pub const BATCH: Self = script!(
         concat!(
             include_str!("grant.lua"),
-            "local function acquire(KEYS, ARGV)\n",
+            "local function acquire(KEYS, ARGV, value)\n",
             include_str!("acquire.lua"),
-            "end\nlocal function release(KEYS, ARGV)\n",
-            include_str!("release.lua"),
             "end\n",
             include_str!("reservation.lua"),
             include_str!("refusal.lua"),
             include_str!("batch.lua")
         ),
-        "c413ed14a190c06ce8a19d21fc24744694e8a187"
+        "76b2111b4d2ab9fb9a108c26f72c55eb9e57f299"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.
@@ -162,7 +168,7 @@ impl Script {
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "9c838a518103a41d27b34a068408bd66d59ab24a"
+        "4759fd2b9cb7ece3bf22ee79a92eb7eb563ca117"
     );
 
     /// Acquires, renews or releases a semaphore's slot together with a shared lock.
@@ -175,7 +181,7 @@ impl Script {
             "end\n",
             include_str!("permit.lua")
         ),
-        "7a81a61baf009d462da683f9da08551905448ad8"
+        "ae3e72aa6ee7fd702d03b7a1136f865574a2c202"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
@@ -185,7 +191,7 @@ impl Script {
     /// Reads, describes or frees the grants of a lock.
     pub const ADMIN: Self = script!(
         concat!(include_str!("readers.lua"), include_str!("admin.lua")),
-        "8641e36a96aca2eaec742f660ae71534c97ec492"
+        "21a8966fcdaa3baf6ea29cedb26b511e82cece07"
     );
 
     /// Overwrites a fence that has the expected token.
@@ -242,9 +248,39 @@ impl Script {
 
 #[cfg(test)]
 mod tests {
-    use alloc::string::ToString as _;
+    extern crate std;
+
+    use alloc::{format, string::ToString as _};
+    use std::{env, fs};
 
     use super::Script;
+
+    /// The scripts that consist of several files, by the names of their snapshots.
+    const ASSEMBLED: [(&str, Script); 9] = [
+        ("acquire", Script::ACQUIRE),
+        ("admin", Script::ADMIN),
+        ("batch", Script::BATCH),
+        ("page", Script::PAGE),
+        ("permit", Script::PERMIT),
+        ("queue", Script::QUEUE),
+        ("shared", Script::SHARED),
+        ("waiter", Script::WAITER),
+        ("waiter_in_firmware", Script::PLAIN_WAITER),
+    ];
+
+    #[test]
+    fn the_snapshots_show_the_assembled_scripts() {
+        for (name, script) in ASSEMBLED {
+            let path = format!("{}/tests/assembled_scripts/{name}.lua", env!("CARGO_MANIFEST_DIR"));
+            if env::var_os("TENURE_UPDATE_SNAPSHOTS").is_some() {
+                fs::write(&path, script.source).unwrap();
+            }
+            assert!(
+                fs::read_to_string(&path).is_ok_and(|snapshot| snapshot == script.source),
+                "{path} is out of date: run this test with TENURE_UPDATE_SNAPSHOTS=1"
+            );
+        }
+    }
 
     #[test]
     fn every_hash_matches_its_source() {

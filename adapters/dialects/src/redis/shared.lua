@@ -6,36 +6,30 @@ if failed(time) then return time end
 local now = time[1] * 1000000 + time[2]
 local value = try('GET', lock)
 if failed(value) then return value end
-local readers = decode(value or 'shared:1', now)
+local list = read_list(value or 'shared:1', now, nonce)
 
-for index, reader in ipairs(readers or {}) do
-    if reader.nonce == nonce then
-        if verb == 'acquire' then return 'granted ' .. reader.token end
-        if verb == 'renew' then
-            reader.expiry = math.max(reader.expiry, now + term * 1000)
-            return store(readers, now, 'renewed')
-        end
-        if #readers >= 128 then try('PUBLISH', prefix .. '__tenure:1:free', lock) end
-        table.remove(readers, index)
-        return store(readers, now, 'released')
+local own = list and list.own
+if own then
+    if verb == 'acquire' then return 'granted ' .. own.token end
+    if verb == 'renew' then
+        put_reader(list, own.index, nonce, own.token, math.max(own.expiry, now + term * 1000))
+        return store(list, now, 'renewed')
     end
+    if list.count + 1 >= 128 then try('PUBLISH', prefix .. '__tenure:1:free', lock) end
+    return store(list, now, 'released')
 end
 if verb ~= 'acquire' then return 'gone' end
 
-if not readers then
+if not list then
     local token = string.match(value, '^' .. string.rep('%x', 32) .. ':([1-9]%d*)$')
     if not token or #token > 19 then token = '-' end
     return 'busy ' .. decimal(redis.call('PTTL', lock)) .. ' ' .. token
 end
-if #readers >= 128 then
-    local first = math.huge
-    for _, reader in ipairs(readers) do first = math.min(first, reader.expiry) end
-    return 'busy ' .. millis(first - now) .. ' -'
-end
+if list.count >= 128 then return 'busy ' .. millis(list.soonest - now) .. ' -' end
 if has_waiter(KEYS[3]) then return 'busy -1 -' end
 
 -- This writes an exclusive holder, which the list replaces at once.
 local fault, token = grant(lock, KEYS[2], nonce, term, ARGV[4])
 if not token then return fault end
-readers[#readers + 1] = {nonce = nonce, token = token, expiry = now + term * 1000}
-return store(readers, now, 'granted ' .. token)
+put_reader(list, #list + 1, nonce, token, now + term * 1000)
+return store(list, now, 'granted ' .. token)

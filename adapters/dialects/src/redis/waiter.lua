@@ -1,4 +1,4 @@
-if #ARGV > 1 then return acquire_in_turn(KEYS, {ARGV[1], ARGV[2], ARGV[4]}, ARGV[3]) end
+if #ARGV > 1 then return acquire_in_turn(KEYS, {ARGV[1], ARGV[2], ARGV[4]}, value, ARGV[3]) end
 
 local key, owner = read_reservation(KEYS)
 if owner ~= ARGV[1] then return 'gone' end

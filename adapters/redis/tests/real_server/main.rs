@@ -22,6 +22,7 @@ mod queue_simulation;
 mod renewals;
 mod reservations;
 mod sans_io;
+mod script_comparison;
 mod scripts;
 mod sentinel;
 mod sharding_proxy;

@@ -1,0 +1,1 @@
+local value = redis.pcall('GET', KEYS[1])
