@@ -26,7 +26,7 @@ if verb ~= 'acquire' then
     if not token then return 'gone' end
     local key = KEYS[slot]
     if verb == 'renew' then
-        local kept = try('PEXPIRE', key, decimal(math.max(tonumber(try('PTTL', key)) or 0, term)))
+        local kept = try('PEXPIRE', key, decimal(math.max(tonumber(try('PTTL', key)) or 0, tonumber(term))))
         return failed(kept) and kept or reply
     end
     local freed = try('DEL', key)

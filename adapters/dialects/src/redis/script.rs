@@ -181,7 +181,7 @@ impl Script {
             "end\n",
             include_str!("permit.lua")
         ),
-        "ae3e72aa6ee7fd702d03b7a1136f865574a2c202"
+        "be2a41516b5ce6fb87cac6bf08904d1dcede7b5b"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
