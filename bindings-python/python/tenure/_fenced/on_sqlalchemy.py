@@ -28,14 +28,14 @@ from .database import (
     server_of,
 )
 from .sqlalchemy_commit import RecordedCommit, tolerate_after_install
-from .sqlalchemy_objects import Listeners, blocking
+from .sqlalchemy_objects import Listeners, blocking, has_pending_changes
 from .sqlalchemy_reload import LoadedObjects
 
 # Classes are recognised by name, because importing the asynchronous ones requires greenlet.
-_REGISTRIES = {"scoped_session", "async_scoped_session"}
-_FACTORIES = {"sessionmaker", "async_sessionmaker"}
-_ENGINES = {"Engine", "AsyncEngine"}
-_CLIENTS = {"Session", "AsyncSession", "Connection", "AsyncConnection"}
+REGISTRIES = {"scoped_session", "async_scoped_session"}
+FACTORIES = {"sessionmaker", "async_sessionmaker"}
+ENGINES = {"Engine", "AsyncEngine"}
+CLIENTS = {"Session", "AsyncSession", "Connection", "AsyncConnection"}
 
 _ALREADY_OPEN = (
     "a transaction is already open, so the fenced one could not commit by itself: commit or roll "
@@ -67,13 +67,13 @@ class SqlAlchemy(Database):
         names = class_names(client, "sqlalchemy")
         # Opens a session or a connection that is closed after one transaction.
         self._open: Callable[[], object] | None = None
-        if names & _REGISTRIES:
+        if names & REGISTRIES:
             client = client()
-        elif names & _FACTORIES:
+        elif names & FACTORIES:
             self._open, client = client, client()
-        elif names & _ENGINES:
+        elif names & ENGINES:
             self._open = client.connect
-        elif not names & _CLIENTS:
+        elif not names & CLIENTS:
             kind = type(client).__name__
             raise TypeError(f"fenced takes a session, connection or engine, not {kind}")
 
@@ -230,7 +230,7 @@ class SqlAlchemy(Database):
 
     def _refuse_earlier_work(self) -> None:
         session = self._session
-        if session is not None and (session.new or session.dirty or session.deleted):
+        if session is not None and has_pending_changes(session):
             raise RuntimeError(_PENDING_CHANGES)
 
         bind = self._bind

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 from typing import Any
 
 from sqlalchemy import event
+from sqlalchemy.orm import Session
 
 
 def blocking(value: Any) -> Any:  # noqa: ANN401 - importing the asynchronous classes needs greenlet
@@ -23,6 +24,11 @@ async def call_blocking(client: Any, function: Callable[[], object]) -> None:  #
         function()
     else:
         await client.run_sync(lambda _: function())
+
+
+def has_pending_changes(session: Session) -> bool:
+    """Return whether a flush would write what was decided on earlier."""
+    return bool(session.new or session.dirty or session.deleted)
 
 
 class Listeners(ExitStack):
