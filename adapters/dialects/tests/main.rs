@@ -11,3 +11,4 @@ mod permits;
 mod readers;
 mod redis_client;
 mod resp;
+mod transaction_lock;

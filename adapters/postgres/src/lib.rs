@@ -26,6 +26,7 @@ mod tables;
 mod tls;
 mod tls_options;
 mod transaction;
+mod transaction_lock;
 
 pub use advisory::PostgresAdvisoryStore;
 #[doc(hidden)]
@@ -36,3 +37,6 @@ pub use lease::PostgresStore;
 /// The client library, whose types appear in this crate's API.
 pub use tokio_postgres;
 pub use transaction::{PgRowLock, PgXactLock};
+pub use transaction_lock::{
+    TransactionKey, lock_transaction, lock_transaction_timeout, try_lock_transaction,
+};

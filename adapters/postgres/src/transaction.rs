@@ -15,7 +15,9 @@ const ORIGIN: &str = "the transaction";
 /// An advisory lock that is held until the caller's transaction ends (`pg_try_advisory_xact_lock`).
 /// Work within that transaction needs no token.
 ///
-/// A rollback to an earlier savepoint releases the lock.
+/// A rollback to an earlier savepoint releases the lock. Use READ COMMITTED, because an older
+/// snapshot can miss the last holder's writes. [`lock_transaction`](crate::lock_transaction) checks
+/// that, and can wait.
 #[derive(Debug)]
 pub struct PgXactLock<'t>(Held<'t>);
 

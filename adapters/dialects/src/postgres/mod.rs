@@ -93,6 +93,8 @@ pub mod shared;
 #[doc(hidden)]
 pub mod table_lock;
 pub mod ticket;
+#[doc(hidden)]
+pub mod transaction_lock;
 
 pub use layout::{CHANNEL, SCHEMA, STALE};
 #[doc(hidden)]

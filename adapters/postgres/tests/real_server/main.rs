@@ -26,6 +26,7 @@ mod reservations;
 mod scope;
 mod statements;
 mod transaction;
+mod transaction_lock;
 mod wake_ups;
 
 use tenure_asking as asking;

@@ -1,0 +1,310 @@
+//! An advisory lock that ends with the caller's own transaction. Not a stable API.
+//!
+//! A [`Request`] proceeds in [`Round`]s. The driver sends each round's statements in order, and
+//! gives the one cell of the last to [`Request::next`]. It never stops within a round, because the
+//! first statement of a wait changes a setting that the second restores. An error of the server
+//! ends the request, and goes to the caller as it is, so that a deadlock looks like any other.
+//!
+//! No statement has a parameter, so any function that runs a query will do. Only integers that are
+//! formatted here enter the text.
+
+use core::{fmt, time::Duration};
+
+use super::ON_PRIMARY;
+use crate::sql::{self, NAME_MAX};
+
+/// The shortest wait of a caller that can cancel. Later ones last half of the time so far.
+const MIN_SLICE: Duration = Duration::from_millis(100);
+
+/// The server looks for a deadlock only once a wait has lasted for its `deadlock_timeout`. So the
+/// longest wait of a caller that can cancel is this many milliseconds longer.
+const DEADLOCK_MARGIN_MS: u32 = 250;
+
+/// The highest `lock_timeout`.
+const MAX_WAIT_MS: u32 = i32::MAX.unsigned_abs();
+
+/// One of PostgreSQL's two kinds of key. A number never excludes a pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "PostgreSQL has no other kind")]
+pub enum Key {
+    /// A `bigint`.
+    Number(i64),
+    /// Two `integer`s.
+    Pair(i32, i32),
+}
+
+impl Key {
+    /// Returns the number that the store of advisory locks gives `name`.
+    ///
+    /// # Errors
+    ///
+    /// If that store has no such name.
+    pub fn of_name(name: &[u8]) -> Result<Self, InvalidKey> {
+        let key = sql::Key::checked(name).ok().filter(|_| !name.is_empty());
+        key.map(|key| Self::Number(key.number())).ok_or(InvalidKey::Name)
+    }
+
+    /// Returns the key of one number, or of a pair.
+    ///
+    /// # Errors
+    ///
+    /// If a number is out of range, or there are more or fewer.
+    pub fn of_numbers(numbers: &[i128]) -> Result<Self, InvalidKey> {
+        match *numbers {
+            [number] => number.try_into().map(Self::Number).map_err(|_| InvalidKey::Number),
+            [first, second] => match (first.try_into(), second.try_into()) {
+                (Ok(first), Ok(second)) => Ok(Self::Pair(first, second)),
+                _ => Err(InvalidKey::Pair),
+            },
+            _ => Err(InvalidKey::Pair),
+        }
+    }
+}
+
+/// Why a name or a number is no [`Key`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InvalidKey {
+    /// The name is empty or too long.
+    Name,
+    /// The number is no `bigint`.
+    Number,
+    /// The numbers are not two `integer`s.
+    Pair,
+}
+
+/// One call that locks a transaction.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "each driver must set every field")]
+pub struct Request {
+    /// What to lock.
+    pub key: Key,
+    /// `None` waits without limit, and zero tries once.
+    pub timeout: Option<Duration>,
+    /// Whether the caller may give up between rounds, which must then be short. Each takes a new
+    /// place in the server's queue.
+    pub is_cancellable: bool,
+}
+
+/// What a round has returned.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "each driver must set every field")]
+pub struct Reply<'a> {
+    /// The only cell of the last statement.
+    pub cell: &'a str,
+    /// Whether the round was [`Request::first`].
+    pub is_first: bool,
+    /// Whether the connection is in a transaction after the round, if its client tells.
+    pub is_in_transaction: Option<bool>,
+    /// The time since the call began.
+    pub elapsed: Duration,
+}
+
+/// What to do after a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "each driver must handle every step")]
+pub enum Step {
+    /// Send another round, unless the caller has given up.
+    Send(Round),
+    /// The transaction holds the lock.
+    Held,
+    /// Another session has held the lock until the timeout. The transaction is still usable.
+    Busy,
+    /// The lock would protect nothing.
+    Refuse(Refusal),
+}
+
+impl Request {
+    /// Returns the first round, which is one statement.
+    #[must_use]
+    pub const fn first(&self) -> Round {
+        Round { key: self.key, wait: None }
+    }
+
+    /// Returns the step that follows `reply`.
+    #[must_use]
+    pub fn next(&self, reply: Reply<'_>) -> Step {
+        let (outcome, has_seen_earlier_try) = match reply.cell.split_once(',') {
+            Some((outcome, "on")) => (outcome, true),
+            Some((outcome, "new")) => (outcome, false),
+            _ => return Step::Refuse(Refusal::Garbled),
+        };
+        let is_held = match outcome {
+            "held" => true,
+            "busy" => false,
+            "standby" => return Step::Refuse(Refusal::Standby),
+            "repeatable read" => return Step::Refuse(Refusal::RepeatableRead),
+            "serializable" => return Step::Refuse(Refusal::Serializable),
+            _ => return Step::Refuse(Refusal::Garbled),
+        };
+
+        // A try leaves a setting that ends with its transaction. If the client does not tell
+        // whether one is open, a second try shows it.
+        match reply.is_in_transaction {
+            None if !has_seen_earlier_try && reply.is_first => Step::Send(self.first()),
+            None if !has_seen_earlier_try => Step::Refuse(Refusal::NoTransaction),
+            Some(false) => Step::Refuse(Refusal::NoTransaction),
+            _ if is_held => Step::Held,
+            _ => self.wait(reply.elapsed),
+        }
+    }
+
+    fn wait(&self, elapsed: Duration) -> Step {
+        let mut limit = self.timeout.map(|timeout| timeout.saturating_sub(elapsed));
+        if limit == Some(Duration::ZERO) {
+            return Step::Busy;
+        }
+        if self.is_cancellable {
+            let slice = elapsed.checked_div(2).unwrap_or_default().max(MIN_SLICE);
+            limit = Some(limit.map_or(slice, |remaining| remaining.min(slice)));
+        }
+
+        let wait = Wait { millis: limit.map_or(0, to_millis), is_slice: self.is_cancellable };
+        Step::Send(Round { key: self.key, wait: Some(wait) })
+    }
+}
+
+/// Rounds up, because a `lock_timeout` of zero means no limit.
+fn to_millis(limit: Duration) -> u32 {
+    let millis = u32::try_from(limit.as_nanos().div_ceil(1_000_000));
+    millis.unwrap_or(u32::MAX).min(MAX_WAIT_MS)
+}
+
+/// A try, which may come after a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Round {
+    key: Key,
+    wait: Option<Wait>,
+}
+
+impl Round {
+    /// Returns the text of each statement.
+    pub fn statements(self) -> impl Iterator<Item = impl fmt::Display> {
+        let waiting = self.wait.map(|wait| [Statement::Prepare(self.key, wait), Statement::Wait]);
+        waiting.into_iter().flatten().chain([Statement::Try(self.key)])
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Wait {
+    /// The `lock_timeout`.
+    millis: u32,
+    is_slice: bool,
+}
+
+enum Statement {
+    Try(Key),
+    /// Passes the key and the limit in settings, because `pg_stat_statements` would keep each text
+    /// of a `DO` block. It also lifts the `statement_timeout`, which would abort the transaction.
+    Prepare(Key, Wait),
+    Wait,
+}
+
+impl fmt::Display for Statement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Try(key) => {
+                f.write_str(ON_PRIMARY)?;
+                write!(f, include_str!("transaction_lock_try.sql"), key = Arguments(key))
+            }
+            Self::Prepare(key, wait) => {
+                f.write_str(ON_PRIMARY)?;
+                let key = Arguments(key);
+                write!(f, include_str!("transaction_lock_prepare.sql"), key = key, limit = wait)
+            }
+            Self::Wait => f.write_str(include_str!("transaction_lock_wait.sql")),
+        }
+    }
+}
+
+/// A key as the arguments of a function.
+struct Arguments(Key);
+
+impl fmt::Display for Arguments {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Key::Number(number) => write!(f, "CAST({number} AS bigint)"),
+            Key::Pair(first, second) => {
+                write!(f, "CAST({first} AS integer), CAST({second} AS integer)")
+            }
+        }
+    }
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const DEADLOCK_MS: &str =
+            "1000 * extract(epoch FROM CAST(current_setting('deadlock_timeout') AS interval))";
+
+        let millis = self.millis;
+        if self.is_slice {
+            write!(f, "least({millis}, CAST({DEADLOCK_MS} AS bigint) + {DEADLOCK_MARGIN_MS})")
+        } else {
+            write!(f, "{millis}")
+        }
+    }
+}
+
+/// Why a lock would protect nothing. Drivers detect the last two before they send anything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Refusal {
+    /// Each statement commits by itself.
+    NoTransaction,
+    /// The isolation level is REPEATABLE READ.
+    RepeatableRead,
+    /// The isolation level is SERIALIZABLE.
+    Serializable,
+    /// The server is a standby, which has advisory locks of its own.
+    Standby,
+    /// The cell is not one that the statement returns.
+    Garbled,
+    /// The client is a pool.
+    Pool,
+    /// The client is for another database. The driver appends its name.
+    OtherDatabase,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const OLD_SNAPSHOT: &str = "the transaction's snapshot is older than the lock, and can \
+                                    miss the last holder's writes: use READ COMMITTED";
+
+        match self {
+            Self::NoTransaction => f.write_str(
+                "no transaction is open, so the lock would end at once: begin one first, and pass \
+                 the connection that runs it",
+            ),
+            Self::RepeatableRead => write!(f, "at REPEATABLE READ, {OLD_SNAPSHOT}"),
+            Self::Serializable => write!(f, "at SERIALIZABLE, {OLD_SNAPSHOT}"),
+            Self::Standby => f.write_str(
+                "the server is a standby, whose locks exclude nobody on the primary: run the \
+                 transaction on the primary",
+            ),
+            Self::Garbled => f.write_str("the client did not return the row of the lock's query"),
+            Self::Pool => f.write_str(
+                "a pool has no transaction of its own, so the lock would end at once: begin a \
+                 transaction, and pass that or its connection",
+            ),
+            Self::OtherDatabase => f.write_str("a transaction's lock needs PostgreSQL, not"),
+        }
+    }
+}
+
+impl fmt::Display for InvalidKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Name => write!(f, "a lock's name must have from 1 to {NAME_MAX} bytes"),
+            Self::Number => f.write_str(
+                "a lock's number must be from -2^63 to 2^63 - 1: convert an unsigned hash to a \
+                 signed one",
+            ),
+            Self::Pair => {
+                f.write_str("a lock's pair must be two numbers, each from -2^31 to 2^31 - 1")
+            }
+        }
+    }
+}
+
+/// The message for [`Step::Busy`].
+pub const BUSY: &str = "another session holds the lock: wait longer, or try again later";
