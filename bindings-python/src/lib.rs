@@ -18,6 +18,7 @@ mod settings;
 mod store;
 mod testing;
 mod ticket;
+mod transaction_lock;
 
 use pyo3::prelude::*;
 
@@ -40,6 +41,7 @@ mod _native {
         store::{Store, connect, init, schema, slot_name},
         testing::{Explorer, ExplorerAction, Participant, fence_record, lose},
         ticket::Ticket,
+        transaction_lock::TransactionLock,
     };
 
     #[pymodule_export]

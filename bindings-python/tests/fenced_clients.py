@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import inspect
 import time
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import django.db
@@ -19,6 +20,16 @@ from support import TIMEOUT
 
 POOL_SIZE = 2
 MAX_THREADS = 64
+
+# The settings with which a driver's prepared statements do not clash behind PgBouncer.
+BEHIND_POOLER = {
+    "psycopg": {"prepare_threshold": None},
+    "asyncpg": {
+        "statement_cache_size": 0,
+        "prepared_statement_cache_size": 0,
+        "prepared_statement_name_func": lambda: uuid.uuid4().hex,
+    },
+}
 
 
 def complete(coroutine):
@@ -135,7 +146,7 @@ class SqlAlchemy(Client):
 
     def new_engine(self, **options):
         if self.database.is_pooled:
-            options["connect_args"] = {"prepare_threshold": None}
+            options["connect_args"] = BEHIND_POOLER.get(self.driver, {})
         create = create_async_engine if self.is_async else sqlalchemy.create_engine
         url = self.target.url_for(self.driver)
         engine = create(url, pool_size=POOL_SIZE, max_overflow=0, **options)

@@ -40,3 +40,6 @@ async def main() -> None:
     async with tenure.fenced("job", 7, object()) as db:
         await db.execute("SELECT 1")
     tenure.fenced("job", "7", object())  # type: ignore[arg-type]
+    tenure.lock_transaction(object(), "job", timeout=timedelta(seconds=1))
+    await tenure.lock_transaction_async(object(), (1, 2), blocking=False)
+    tenure.lock_transaction(object(), 7.0)  # type: ignore[arg-type]

@@ -35,6 +35,7 @@ from ._native import VERSION
 from ._reports import Guarantees, Holder, LockStatus
 from ._store import Store, connect, connect_async, init, init_async, schema
 from ._ticket import Ticket
+from ._transaction_lock import lock_transaction, lock_transaction_async
 
 __version__ = VERSION
 
@@ -79,6 +80,8 @@ __all__ = [
     "fenced",
     "init",
     "init_async",
+    "lock_transaction",
+    "lock_transaction_async",
     "schema",
 ]
 

@@ -163,6 +163,20 @@ class FencedCall:
     def leaves_commit_unknown(self, code: str) -> bool: ...
 
 @final
+class TransactionLock:
+    def __new__(
+        cls, name: bytes | None, numbers: list[int], timeout: float | None, is_cancellable: bool
+    ) -> TransactionLock: ...
+    @staticmethod
+    def pool_message() -> str: ...
+    @staticmethod
+    def other_database_message(name: str) -> str: ...
+    def first(self) -> list[str]: ...
+    def next(
+        self, cell: str, is_first: bool, is_in_transaction: bool | None, elapsed: float
+    ) -> list[str]: ...
+
+@final
 class ExplorerAction:
     kind: str
     side: int

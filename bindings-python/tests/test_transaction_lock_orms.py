@@ -1,0 +1,200 @@
+"""`lock_transaction` with the objects of an ORM, and the examples of its guide."""
+
+import asyncio
+import types
+from concurrent.futures import ThreadPoolExecutor
+
+import django.db
+import psycopg
+import pytest
+import sqlalchemy
+from django.db import transaction
+from sqlalchemy import orm
+from sqlalchemy.ext.asyncio import (
+    AsyncSession,
+    async_scoped_session,
+    async_sessionmaker,
+    create_async_engine,
+)
+
+import tenure
+from support import eventually, guide_example
+
+
+class Base(orm.DeclarativeBase):
+    pass
+
+
+class Account(Base):
+    __tablename__ = "accounts"
+    id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+    balance: orm.Mapped[int]
+
+
+@pytest.fixture
+def engine(bank):
+    yield sqlalchemy.create_engine(bank.url_for("psycopg"), poolclass=sqlalchemy.NullPool)
+    django.db.connections.close_all()
+
+
+@pytest.fixture
+def async_engine(bank):
+    return create_async_engine(bank.url_for("asyncpg"), poolclass=sqlalchemy.NullPool)
+
+
+def balance(bank):
+    return bank.sql("SELECT balance FROM accounts WHERE id = 7")
+
+
+def is_free(bank):
+    with psycopg.connect(bank.url) as connection:
+        try:
+            tenure.lock_transaction(connection, "account:7", blocking=False)
+        except tenure.Busy:
+            return False
+    return True
+
+
+@pytest.mark.parametrize("is_scoped", [False, True])
+def test_an_object_that_was_loaded_before_the_lock_is_expired(bank, engine, is_scoped):
+    session = orm.scoped_session(orm.sessionmaker(engine)) if is_scoped else orm.Session(engine)
+    account = session.get(Account, 7)
+    bank.sql("UPDATE accounts SET balance = 5")
+
+    tenure.lock_transaction(session, "account:7")
+    account.balance += 10
+    session.commit()
+    assert balance(bank) == 15
+
+
+@pytest.mark.parametrize("is_scoped", [False, True])
+def test_the_objects_of_an_asynchronous_session_are_reloaded(bank, async_engine, is_scoped):
+    async def deposit():
+        factory = async_sessionmaker(async_engine)
+        session = async_scoped_session(factory, asyncio.current_task) if is_scoped else factory()
+        account = await session.get(Account, 7)
+        bank.sql("UPDATE accounts SET balance = 5")
+
+        await tenure.lock_transaction_async(session, "account:7")
+        assert not is_free(bank)
+        account.balance += 10
+        await session.commit()
+
+    asyncio.run(deposit())
+    assert balance(bank) == 15
+
+
+@pytest.mark.parametrize("change", ["add", "update", "delete"])
+def test_pending_changes_are_refused_and_not_flushed(bank, engine, change):
+    with orm.Session(engine) as session:
+        account = session.get(Account, 7)
+        if change == "add":
+            session.add(Account(id=8, balance=0))
+        elif change == "update":
+            account.balance += 10
+        else:
+            session.delete(account)
+
+        with pytest.raises(RuntimeError, match="pending changes"):
+            tenure.lock_transaction(session, "account:7")
+        assert session.new or session.dirty or session.deleted
+        assert is_free(bank)
+
+
+def test_pending_changes_of_an_asynchronous_session_are_refused(async_engine):
+    async def change_and_lock():
+        async with AsyncSession(async_engine) as session:
+            account = await session.get(Account, 7)
+            account.balance += 10
+            await tenure.lock_transaction_async(session, "account:7")
+
+    with pytest.raises(RuntimeError, match="pending changes"):
+        asyncio.run(change_and_lock())
+
+
+def test_a_session_without_a_default_engine_is_refused(engine):
+    with pytest.raises(TypeError, match="no default engine"):
+        tenure.lock_transaction(orm.Session(binds={Account: engine}), "account:7")
+
+
+def test_the_transaction_of_another_alias_does_not_count(engine):
+    with transaction.atomic(using="pgbouncer"), pytest.raises(RuntimeError, match="no transaction"):
+        tenure.lock_transaction(django.db.connection, "account:7")
+
+
+def test_the_guides_example_for_django_keeps_every_deposit(bank, django_account):
+    names = guide_example("transaction-lock", "A transaction's lock", Account=django_account)
+
+    def deposit(amount):
+        try:
+            names["deposit"](amount)
+        finally:
+            django.db.connections.close_all()
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(deposit, [1, 2, 3, 4]))
+    assert balance(bank) == 10
+
+
+def test_the_guides_example_for_sqlalchemy_keeps_every_deposit(bank, async_engine):
+    deposit = guide_example("transaction-lock", "Python", Account=Account)["deposit"]
+
+    async def deposit_concurrently():
+        await asyncio.gather(*(deposit(AsyncSession(async_engine), it) for it in [1, 2, 3, 4]))
+
+    asyncio.run(deposit_concurrently())
+    assert balance(bank) == 10
+
+
+def undetected(**names):
+    django_names = {"connection": django.db.connection, "transaction": transaction}
+    heading = "What cannot be detected"
+    return guide_example("transaction-lock", heading, tenure=tenure, **django_names, **names)
+
+
+def test_a_read_before_the_lock_loses_an_update_as_the_guide_warns(bank, engine, django_account):
+    def commit_for_waiter():
+        eventually(bank.has_waiter)
+        holder.commit()
+
+    with psycopg.connect(bank.url) as holder, ThreadPoolExecutor(1) as thread:
+        tenure.lock_transaction(holder, "account:7")
+        holder.execute("UPDATE accounts SET balance = 5")
+        thread.submit(commit_for_waiter)
+        with transaction.atomic():
+            undetected(Account=django_account)["read_before_the_lock"]()
+    assert balance(bank) == 10
+
+
+def test_a_read_from_a_replica_loses_an_update_as_the_guide_warns(
+    bank, engine, django_account, monkeypatch
+):
+    router = types.SimpleNamespace(
+        db_for_read=lambda *_, **__: "pgbouncer", db_for_write=lambda *_, **__: "default"
+    )
+    monkeypatch.setattr(django.db.router, "routers", [router])
+
+    # An old snapshot stands in for a replica that lags.
+    with transaction.atomic("pgbouncer"), django.db.connections["pgbouncer"].cursor() as replica:
+        replica.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT")
+        bank.sql("UPDATE accounts SET balance = 5")
+        with transaction.atomic():
+            undetected(Account=django_account)["read_from_a_replica"]()
+    assert balance(bank) == 10
+
+
+def test_a_rollback_to_a_savepoint_releases_the_lock_as_the_guide_warns(
+    bank, engine, django_account
+):
+    examples = undetected(Account=django_account, IntegrityError=django.db.IntegrityError)
+    with transaction.atomic():
+        examples["roll_back_a_savepoint"]()
+        assert is_free(bank)
+
+
+def test_an_early_commit_releases_the_lock_as_the_guide_warns(bank, engine):
+    examples = undetected(Account=Account, write_audit_log=orm.Session.commit)
+    with orm.Session(engine) as session:
+        examples["commit_early"](session)
+        assert session.in_transaction()
+        assert is_free(bank)
