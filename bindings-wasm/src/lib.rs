@@ -60,6 +60,8 @@ mod stores;
 mod testing;
 #[cfg(feature = "ticket")]
 mod ticket;
+#[cfg(feature = "transaction")]
+mod transaction_lock;
 mod vocabulary;
 
 #[cfg(target_family = "wasm")]

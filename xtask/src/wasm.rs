@@ -20,9 +20,22 @@ use crate::{
 };
 
 /// The WebAssembly modules. Each is built with the feature of its name, but `tenure` with `full`.
-const MODULES: [&str; 14] = [
-    "tenure", "lease", "admin", "azure", "election", "etcd", "postgres", "readers", "records",
-    "redis", "redlock", "server", "testing", "ticket",
+const MODULES: [&str; 15] = [
+    "tenure",
+    "lease",
+    "admin",
+    "azure",
+    "election",
+    "etcd",
+    "postgres",
+    "readers",
+    "records",
+    "redis",
+    "redlock",
+    "server",
+    "testing",
+    "ticket",
+    "transaction",
 ];
 
 /// The WebAssembly extensions that the compiler uses, which `wasm-opt` must be told about.

@@ -1,7 +1,7 @@
 // Recognises the clients that look like supported ones, but cannot run a fenced transaction.
 
-/** Matches the name of a dialect, provider or adapter. An unknown one may be PostgreSQL under another name. */
-const OTHER_DATABASE = /mysql|maria|sqlite|mssql|sqlserver|oracle/i;
+/** Matches the name of a dialect, provider or adapter. An unknown one may be PostgreSQL under another name. @internal */
+export const OTHER_DATABASE = /mysql|maria|sqlite|mssql|sqlserver|oracle/i;
 
 const POSTGRES_ONLY = "fenced() works on PostgreSQL only, and this client is for another database";
 
@@ -20,7 +20,8 @@ function isNeonFunction(database: any): boolean {
   return typeof database === "function" && Boolean(database.transaction) && !database.begin && !database.queryBuilder;
 }
 
-function isForOtherDatabase(database: any): boolean {
+/** @internal */
+export function isForOtherDatabase(database: any): boolean {
   const has = (method: string) => typeof database?.[method] === "function";
 
   // Prisma, Kysely and Knex name their database.

@@ -19,6 +19,7 @@ import { savepointWith } from "../fenced/clients.mjs";
 import { TTL, admin, counter, managerOf, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
 import { skipper } from "../skip-time.mjs";
+import { describeTransactionLock } from "../transaction-lock-cases.mjs";
 
 const limit = { timeout: 300_000 };
 
@@ -87,6 +88,29 @@ describeFenced("Sequelize", (address, max) => {
     inTransaction: (work) => sequelize.transaction((transaction) => work(nestedIn(transaction), transaction)),
     within: nestedIn,
     isolation: (level) => ({ isolationLevel: level.toUpperCase() }),
+    close: () => sequelize.close(),
+  };
+});
+
+describeTransactionLock("Prisma", openPrisma);
+
+describeTransactionLock("TypeORM", async (address, size) => {
+  const dataSource = await openTypeOrm(address, size);
+  return {
+    sql: (manager, text) => manager.query(text),
+    inTransaction: (work) => dataSource.transaction((manager) => work((text) => manager.query(text), manager)),
+    db: (text) => dataSource.query(text),
+    close: () => dataSource.destroy(),
+  };
+});
+
+describeTransactionLock("Sequelize", (address, max) => {
+  const sequelize = new Sequelize(address, { logging: false, pool: { max } });
+  const queryIn = (transaction) => (text) => sequelize.query(text, { transaction });
+  return {
+    sql: (transaction, text) => sequelize.query(text, { transaction, type: "SELECT" }),
+    inTransaction: (work) => sequelize.transaction((transaction) => work(queryIn(transaction), transaction)),
+    db: queryIn(undefined),
     close: () => sequelize.close(),
   };
 });

@@ -15,6 +15,7 @@ import {
   fenced,
 } from "tenure";
 import type { Ticket } from "tenure/ticket";
+import { lockTransaction } from "tenure/transaction";
 
 interface Tables {
   accounts: { balance: number };
@@ -76,4 +77,14 @@ export async function withToken({ name, token }: Ticket, knex: Knex, lost: Lease
 
   // @ts-expect-error: a token is a bigint.
   await fenced(name, 1, knex, () => {});
+}
+
+export async function locksOfTransactions(client: pg.PoolClient, sql: TransactionSql, knex: Knex.Transaction) {
+  await lockTransaction(client, "account:7", { timeout: 1_000 });
+  await lockTransaction(sql, 7n, { ifAvailable: true });
+  await lockTransaction(knex, [1, 2], { signal: AbortSignal.timeout(1_000) });
+  await lockTransaction((text) => client.query(text), 7);
+
+  // @ts-expect-error: a pair has two numbers.
+  await lockTransaction(client, [1, 2, 3]);
 }

@@ -1,0 +1,62 @@
+// A lock that ends with the caller's own PostgreSQL transaction. The dialect says which statements to send.
+import { clock } from "../clock.js";
+import { LeaseDeniedError, printable } from "../errors.js";
+import type { TransactionLockReply, TransactionLockStep } from "../generated/types.js";
+import { wasm } from "../module.js";
+import { permanent } from "../stores/failures.js";
+import { type TransactionKey, type TransactionLockOptions, toRequest } from "./arguments.js";
+import { join } from "./clients.js";
+
+/**
+ * Takes a PostgreSQL advisory lock that `transaction` holds until it commits or rolls back. It needs no store and no
+ * tables. Read the data after this call. A rollback to an earlier savepoint releases the lock.
+ *
+ * `transaction` is a client of `pg` after `BEGIN`; a transaction of postgres.js, Prisma, Drizzle, Knex or Kysely; or a
+ * function that runs a query in the transaction and resolves to its rows.
+ *
+ * It resolves only with the lock. After a `LeaseDeniedError` or an abort, the transaction is still usable. The session's
+ * `lock_timeout` and `statement_timeout` do not limit the wait, and are unchanged after it. A deadlock gives the client's
+ * own error.
+ *
+ * It rejects with a `TypeError` for a pool, a client without an open transaction, REPEATABLE READ, SERIALIZABLE and
+ * another database, and with a `StoreError` on a standby, because the lock would protect nothing.
+ */
+export async function lockTransaction(
+  transaction: object | ((text: string) => PromiseLike<unknown>),
+  key: TransactionKey,
+  options?: TransactionLockOptions,
+): Promise<void> {
+  const request = toRequest(key, options ?? {});
+  const client = join(transaction);
+  const started = clock.now();
+
+  let reply: TransactionLockReply | undefined;
+  for (;;) {
+    const step: TransactionLockStep = wasm().transaction_lock_step(request, reply);
+    if (step.kind === "held") return;
+    if (step.kind !== "send") throw errorOf(step, `${key}`);
+    options?.signal?.throwIfAborted();
+
+    let result: unknown;
+    for (const statement of step.statements) result = await client.query(statement);
+
+    const elapsed = clock.now() - started;
+    reply = { cell: firstCell(result), isFirst: !reply, isInTransaction: client.isInTransaction?.(), elapsed };
+  }
+}
+
+/** Clients return rows as objects or arrays, and wrap them in `{ rows }` or in another array. */
+function firstCell(result: any): string {
+  const rows = result?.rows ?? result;
+  const row = Array.isArray(rows) ? rows.flat(2)[0] : undefined;
+  const cell = typeof row === "string" ? row : Object.values(row ?? {})[0];
+  return typeof cell === "string" ? cell : "";
+}
+
+function errorOf(step: Exclude<TransactionLockStep, { kind: "send" | "held" }>, lock: string): Error {
+  if (step.kind === "busy") return new LeaseDeniedError(lock, "busy");
+  if (step.kind === "invalidKey") return new RangeError(step.message);
+
+  const message = `cannot acquire "${printable(lock)}": ${step.message}`;
+  return step.kind === "standby" ? permanent("unsafe_settings", message) : new TypeError(message);
+}

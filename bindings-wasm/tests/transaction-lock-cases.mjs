@@ -1,0 +1,114 @@
+// The cases of `lockTransaction` that every client runs.
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+
+import pg from "pg";
+import { lockTransaction } from "tenure/transaction";
+
+import { until } from "./behaviour/helpers.mjs";
+import { admin, counter, hasWaiter, pooledUrl, url } from "./fenced/database.mjs";
+
+export const limit = { timeout: 120_000 };
+export const BUSY = { name: "LeaseDeniedError", reason: "busy" };
+
+const UPDATES = 20;
+const OWN_TIMEOUTS = "SELECT set_config('lock_timeout', '50ms', true), set_config('statement_timeout', '1s', true)";
+const TIMEOUTS = "SELECT current_setting('lock_timeout') || ' ' || current_setting('statement_timeout') AS settings";
+
+/** Resolves to a client of `pg` in a transaction, which ends with the test `t`. */
+export async function begin(t, address = url) {
+  const client = new pg.Client(address).on("error", () => {});
+  await client.connect();
+  t.after(() => client.end());
+  await client.query("BEGIN");
+  return client;
+}
+
+/** Resolves to a client whose transaction holds `key`. */
+export async function holding(t, key) {
+  const client = await begin(t);
+  await lockTransaction(client, key);
+  return client;
+}
+
+/**
+ * `open(address, size)` returns a client's `db`, which is in no transaction; `sql(transaction, text)`; `close()`; and
+ * `inTransaction(work)`, which passes `work` what `lockTransaction` takes and what `sql` takes.
+ */
+export function describeTransactionLock(kind, open) {
+  async function connect(t, address = url, size = 2) {
+    const client = await open(address, size);
+    t.after(() => client.close());
+    return client;
+  }
+
+  describe(`a transaction's lock on ${kind}`, () => {
+    for (const [route, address] of Object.entries({ directly: url, "through PgBouncer": pooledUrl })) {
+      test(`${UPDATES} concurrent updates are all kept, ${route}`, limit, async (t) => {
+        const { sql, inTransaction } = await connect(t, address, 10);
+        const { name, total } = await counter(t);
+
+        const increment = async (lockable, transaction) => {
+          await lockTransaction(lockable, name);
+          const [row] = await sql(transaction, `SELECT total FROM counters, pg_sleep(0.01) WHERE name = '${name}'`);
+          await sql(transaction, `UPDATE counters SET total = ${row.total + 1} WHERE name = '${name}'`);
+        };
+        await Promise.all(Array.from({ length: UPDATES }, () => inTransaction(increment)));
+        assert.equal(await total(), UPDATES);
+      });
+    }
+
+    test("a try, a timeout and an abort leave the transaction and its timeouts as they were", limit, async (t) => {
+      const { sql, inTransaction } = await connect(t);
+      const { name } = await counter(t);
+      const holder = await holding(t, name);
+
+      await inTransaction(async (lockable, transaction) => {
+        await sql(transaction, OWN_TIMEOUTS);
+        await assert.rejects(lockTransaction(lockable, name, { ifAvailable: true }), { ...BUSY, lock: name });
+
+        const started = performance.now();
+        await assert.rejects(lockTransaction(lockable, name, { timeout: 1_200 }), BUSY);
+        assert.ok(performance.now() - started > 1_100, "it outlasts the session's own timeouts");
+
+        const signal = AbortSignal.timeout(50);
+        await assert.rejects(lockTransaction(lockable, name, { signal }), { name: "TimeoutError" });
+
+        const commit = until(hasWaiter).then(() => holder.query("COMMIT"));
+        await Promise.all([lockTransaction(lockable, name), commit]);
+        assert.equal((await sql(transaction, TIMEOUTS))[0].settings, "50ms 1s");
+      });
+    });
+
+    test("a pool is refused", limit, async (t) => {
+      const { db } = await connect(t);
+      await assert.rejects(lockTransaction(db, "pool"), { name: "TypeError", message: /would end at once/ });
+    });
+
+    test("a transaction that has committed is refused", limit, async (t) => {
+      const { sql, inTransaction } = await connect(t);
+      let refusal;
+      await inTransaction(async (lockable, transaction) => {
+        await lockTransaction(lockable, "committed");
+        await sql(transaction, "COMMIT");
+        refusal = await lockTransaction(lockable, "committed").catch((error) => error);
+        await sql(transaction, "BEGIN");
+      });
+      assert.match(`${refusal}`, /^TypeError: .*no transaction is open/);
+    });
+
+    for (const level of ["REPEATABLE READ", "SERIALIZABLE"]) {
+      test(`${level} is refused, also for a try`, limit, async (t) => {
+        const { sql, inTransaction } = await connect(t);
+        await inTransaction(async (lockable, transaction) => {
+          await sql(transaction, `SET TRANSACTION ISOLATION LEVEL ${level}`);
+          for (const options of [{}, { ifAvailable: true }]) {
+            const refusal = { name: "TypeError", message: new RegExp(`at ${level}, .* use READ COMMITTED`) };
+            await assert.rejects(lockTransaction(lockable, 7, options), refusal);
+          }
+          assert.equal(await admin("SELECT pg_try_advisory_xact_lock(7)"), true);
+        });
+      });
+    }
+  });
+}
