@@ -66,6 +66,13 @@ pub(crate) fn program(script: &Path) -> Result<Command> {
     Ok(python)
 }
 
+/// Returns the command that runs `script` with the package as it was last built.
+pub(crate) fn built_program(script: &str) -> Result<Command> {
+    let mut python = command(setup::python()?);
+    python.arg(script).env("PYTHONPATH", target().join(DEBUG_PACKAGE));
+    Ok(python)
+}
+
 /// Writes the package's public names and signatures into the file `listing`.
 pub(crate) fn record(listing: &Path) -> Result<()> {
     let mut python = program(&source().join("tests/test_released.py"))?;

@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 
 import pg from "pg";
 import { LockManager, postgres, redis } from "tenure";
+import { lockTransaction } from "tenure/transaction";
 
 /** So long that no renewal is counted. */
 const TTL = 3_600_000;
@@ -44,6 +45,11 @@ const COMMANDS = {
   release: () => held.pop().release(),
   transaction: () => database.inTransaction(work),
   fenced: () => held.at(-1).fenced(database.db, work),
+  locked: () =>
+    database.inTransaction(async (transaction) => {
+      await lockTransaction(transaction, "counted");
+      await work(transaction);
+    }),
 };
 
 console.log("done");

@@ -12,6 +12,7 @@ use anyhow::{Result, bail};
 use self::table::{FILE, Row};
 use crate::{
     bench::page,
+    python,
     report::{self, Report},
     setup, shell, wasm,
 };
@@ -40,7 +41,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     report::of(steps)
 }
 
-/// Checks the counts and the bundles of the Rust client and the npm package as they were last built.
+/// Checks the counts and the bundles of the clients and packages as they were last built.
 pub(crate) fn check_built(report: &mut Report) {
     check(report, &COUNTS);
     check(report, &BUNDLES);
@@ -74,6 +75,7 @@ fn update_steps(report: &mut Report) {
 fn build_clients(report: &mut Report) {
     report.step("budgets: build the Rust client", || shell::build(&[counts::RUST_CLIENT]));
     report.step("budgets: build the npm package", wasm::package);
+    python::build(report);
 }
 
 fn check(report: &mut Report, part: &Part) {

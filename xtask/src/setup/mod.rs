@@ -124,7 +124,14 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         )?,
         "budgets" => all(
             &["redis", "postgres"],
-            &[System(NODE), System(system::BINARYEN), CrossTargets, Npm(NpmTree::Package)],
+            &[
+                System(NODE),
+                System(system::BINARYEN),
+                CrossTargets,
+                Npm(NpmTree::Package),
+                System(PYTHON),
+                Python,
+            ],
         )?,
         "orms" => all(&["wasm"], &[Npm(NpmTree::Orms)])?,
         "firefox" => all(&["wasm"], &[System(system::FIREFOX)])?,

@@ -9,6 +9,7 @@
 //! | `lock`, `read`, `permit` | Acquires the lock exclusively, as a reader, or one of [`PERMITS`] |
 //! | `release` | Releases what it has acquired last |
 //! | `transaction`, `fenced` | Runs a transaction of one `UPDATE`, without or with the fence |
+//! | `locked` | Runs that transaction with a free lock that ends with it |
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},

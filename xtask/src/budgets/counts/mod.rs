@@ -1,4 +1,4 @@
-//! Counts what a pair, a hand-off and a fenced transaction cost a real server.
+//! Counts what a pair, a hand-off, a fenced transaction and a transaction's lock cost a real server.
 
 mod client;
 mod relay;
@@ -15,13 +15,17 @@ use self::{
     store::{Cost, Store},
 };
 use super::table::Row;
-use crate::shell::{command, target};
+use crate::{
+    python,
+    shell::{command, target},
+};
 
 /// The program in `tests/system/budgets`.
 pub(super) const RUST_CLIENT: &str = "tenure-budgets";
 
 const FENCED: &str = "Fenced transaction";
-pub(super) const GROUPS: [&str; 3] = [Store::Redis.name(), Store::Postgres.name(), FENCED];
+const LOCKED: &str = "Transaction's lock";
+pub(super) const GROUPS: [&str; 4] = [Store::Redis.name(), Store::Postgres.name(), FENCED, LOCKED];
 
 /// A timer, such as a waiter's poll, can add to a count. So the lowest of this many tries counts.
 const TRIES: usize = 5;
@@ -100,6 +104,14 @@ pub(super) fn measure() -> Result<Vec<Row>> {
         let context = || format!("{FENCED} | {database}");
         rows.extend(fenced_rows(&server, database, language).with_context(context)?);
     }
+
+    let mut psycopg = python::built_program("bindings-python/tests/budgets_client.py")?;
+    let psycopg = Client::start(&server, |port| {
+        psycopg.arg(url(POSTGRES.scheme, &[port]) + POSTGRES.options);
+        psycopg
+    })?;
+    rows.extend(locked_rows(psycopg, "psycopg")?);
+    rows.extend(locked_rows(database_client(&server, "pg", JavaScript)?, "pg")?);
     Ok(rows)
 }
 
@@ -128,11 +140,7 @@ fn fenced_rows(server: &Server, database: &str, language: Language) -> Result<Ve
     const UNITS: [&str; 3] =
         ["round trips without the fence", "round trips", "round trips for a lease's first"];
 
-    let mut client = Client::start(server, |port| {
-        let mut program = program(language, &POSTGRES, port);
-        program.arg(database);
-        program
-    })?;
+    let mut client = database_client(server, database, language)?;
     let figures = lowest(|| {
         let plain = client.run("transaction")?;
         client.run("lock")?;
@@ -144,6 +152,24 @@ fn fenced_rows(server: &Server, database: &str, language: Language) -> Result<Ve
 
     let rows = UNITS.into_iter().zip(figures);
     Ok(rows.map(|(unit, figure)| Row::count(FENCED, database, unit, figure)).collect())
+}
+
+fn locked_rows(mut client: Client, database: &str) -> Result<Vec<Row>> {
+    const UNITS: [&str; 2] = ["round trips without the lock", "round trips"];
+
+    let figures = lowest(|| Ok([client.run("transaction")?, client.run("locked")?]));
+    let figures = figures.with_context(|| format!("{LOCKED} | {database}"))?;
+
+    let rows = UNITS.into_iter().zip(figures);
+    Ok(rows.map(|(unit, figure)| Row::count(LOCKED, database, unit, figure)).collect())
+}
+
+fn database_client(server: &Server, database: &str, language: Language) -> Result<Client> {
+    Client::start(server, |port| {
+        let mut program = program(language, &POSTGRES, port);
+        program.arg(database);
+        program
+    })
 }
 
 /// Two clients of one lock, on a server of their own.
