@@ -53,6 +53,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("lite-contention", &["redis", "postgres"], lite_contention),
     ("durable-object", &[], durable_object),
     ("sharing", &["redis", "zookeeper"], sharing),
+    ("permits", &["redis"], |figures| on_server("redis", "permits", figures)),
     ("crowd", &["redis"], crowd),
     ("served", &[], served),
     ("throttled", &["redis", "etcd", "zookeeper"], throttled),

@@ -22,7 +22,7 @@ use crate::{
 /// What may remain, besides the records that keep the token counter.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Allowed {
-    /// The number of clients that are connected, and subscribed to releases.
+    /// The number of clients that are connected.
     pub(super) clients: usize,
     /// etcd leases without a key. They are kept for the next acquire, until they expire.
     pub(super) spare_leases: usize,
@@ -120,14 +120,16 @@ impl Remains {
         self.only(&kept, "the key", keys.lines());
 
         let connections = cli(server, &["CLIENT", "LIST"])?;
-        // Wake-ups have a second connection, which is counted by its subscription.
-        let for_requests = connections.lines().filter(|line| line.contains(" sub=0 ")).count();
+        // Wake-ups have a second connection, which stays open for a minute after its subscription.
+        let (for_wake_ups, for_requests): (Vec<_>, Vec<_>) =
+            connections.lines().partition(|line| line.contains("subscribe "));
+        self.at_most(self.allowed.clients, "connections for wake-ups", for_wake_ups.len());
         // One of them is `redis-cli`'s own.
-        self.at_most(self.allowed.clients, "connections", for_requests - 1);
+        self.at_most(self.allowed.clients, "connections", for_requests.len() - 1);
 
         let channels = connections.split(' ').filter_map(|field| field.strip_prefix("sub="));
         let channels = channels.map(str::parse::<usize>).sum::<Result<_, _>>()?;
-        self.at_most(self.allowed.clients, "subscriptions", channels);
+        self.at_most(0, "subscriptions", channels);
         Ok(())
     }
 
