@@ -4,12 +4,7 @@
 //! The waiters never poll. So at the end, each of them has been woken since its lock's release, or
 //! it has missed a wake-up.
 
-#![expect(
-    clippy::arithmetic_side_effects,
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "these are tests"
-)]
+#![expect(clippy::indexing_slicing, clippy::unwrap_used, reason = "these are tests")]
 
 use alloc::collections::BTreeSet;
 
