@@ -138,6 +138,20 @@ pub fn acquire_shared(
     SHARED.acquire(lock, block, timeout)
 }
 
+/// Like [`acquire`] or [`acquire_shared`] without `block`, except that a refusal names no holder. It
+/// thus does not read `pg_locks`, which locks the server's whole lock table.
+#[doc(hidden)]
+#[must_use]
+pub fn try_without_holder(
+    lock: &[u8],
+    shared: bool,
+    timeout: Duration,
+) -> (Acquire, Step<'_, Locked>) {
+    let mode = if shared { &SHARED } else { &EXCLUSIVE };
+    let (acquire, step) = mode.acquire(lock, false, Some(timeout));
+    (Acquire { reads_holder: false, ..acquire }, step)
+}
+
 /// Waits for `lock` again, for at most `timeout`, after a blocking [`acquire`] returned `Busy`.
 ///
 /// Unlike `acquire`, it writes no error to the server's log when the wait times out, so it can be
@@ -243,7 +257,8 @@ impl Mode {
             }
             Err(error) => (Key::of(b""), Step::Done(Err(error))),
         };
-        (Acquire { wait: self.wait, key, timeout, stage: Stage::Lock { block } }, step)
+        let stage = Stage::Lock { block };
+        (Acquire { wait: self.wait, key, timeout, reads_holder: true, stage }, step)
     }
 
     fn keep_waiting<'a>(&self, lock: &'a [u8], timeout: Duration) -> (Acquire, Step<'a, Locked>) {
@@ -254,7 +269,7 @@ impl Mode {
             }
             Err(error) => (Key::of(b""), Step::Done(Err(error))),
         };
-        (Acquire { wait: self.wait, key, timeout, stage: Stage::Want }, step)
+        (Acquire { wait: self.wait, key, timeout, reads_holder: false, stage: Stage::Want }, step)
     }
 }
 
@@ -298,6 +313,8 @@ pub struct Acquire {
     wait: &'static str,
     key: Key,
     timeout: i64,
+    /// Whether a refused try goes on to read the holder.
+    reads_holder: bool,
     stage: Stage,
 }
 
@@ -342,6 +359,9 @@ impl<'a> Conversation<'a> for Acquire {
                 (Stage::Claim, Statement::new(CLAIM, [self.key.number().into(), mark(self.key, 0)]))
             }
             (Stage::Lock { block: false }, Answer::Done { .. }) => {
+                if !self.reads_holder {
+                    return busy(None);
+                }
                 (Stage::Holder, Statement::new(HOLDER, [self.key.number().into()]))
             }
             (
@@ -584,6 +604,17 @@ mod tests {
         assert_eq!(acquired(false, &[none, Answer::Row(&[backend, Cell::Null])]), busy(None));
         for gone in [none, Answer::Error(ErrorCode::state(b"53100"))] {
             assert_eq!(acquired(false, &[none, gone]), busy(None));
+        }
+    }
+
+    #[test]
+    fn a_try_without_the_holder_ends_at_its_refusal() {
+        for (shared, mode) in [(false, EXCLUSIVE), (true, SHARED)] {
+            let (mut acquire, step) = try_without_holder(b"nightly", shared, TERM);
+            assert!(matches!(step, Step::Send(statement) if statement.text() == mode.try_lock));
+
+            let step = acquire.next(Answer::done(0, 0));
+            assert!(matches!(step, Step::Done(Ok(Locked::Busy { holder: None }))));
         }
     }
 
