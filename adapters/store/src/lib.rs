@@ -25,6 +25,7 @@ mod store;
 mod tickets;
 mod unanswered;
 mod url;
+mod wait_progress;
 
 pub use address::StoreAddress;
 pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
@@ -57,6 +58,8 @@ pub use unanswered::Unanswered;
 #[doc(hidden)]
 pub use url::TlsFile;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};
+#[doc(hidden)]
+pub use wait_progress::{HolderUse, WaitNeeds, WaitNews, WaitProgress};
 
 // Released names.
 #[doc(hidden)]

@@ -2,7 +2,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Input, Nonce, Seniority};
 
-use crate::admission::Admission;
+use crate::{admission::Admission, wait_progress::WaitProgress};
 
 /// The channel through which a store tells a driver that a lock may be free or a session has ended.
 ///
@@ -14,6 +14,8 @@ pub struct Notices {
     grace_ms: u32,
     admission: Admission,
     seniority: Option<Seniority>,
+    wait_progress: Option<Arc<WaitProgress>>,
+    ignores_holder: bool,
 }
 
 impl Notices {
@@ -24,6 +26,8 @@ impl Notices {
             grace_ms: 0,
             admission: Admission::default(),
             seniority: None,
+            wait_progress: None,
+            ignores_holder: false,
         }
     }
 
@@ -67,6 +71,34 @@ impl Notices {
     #[must_use]
     pub const fn seniority(&self) -> Option<Seniority> {
         self.seniority
+    }
+
+    /// Sets where the store reports the progress of an acquire that blocks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_wait_progress(self, wait_progress: Option<Arc<WaitProgress>>) -> Self {
+        Self { wait_progress, ..self }
+    }
+
+    /// Returns where to report the progress of an acquire that blocks, if the driver follows it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wait_progress(&self) -> Option<&WaitProgress> {
+        self.wait_progress.as_deref()
+    }
+
+    /// Sets whether a refusal need not name the holder.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_ignored_holder(self, ignores_holder: bool) -> Self {
+        Self { ignores_holder, ..self }
+    }
+
+    /// Returns whether a refusal need not name the holder.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn ignores_holder(&self) -> bool {
+        self.ignores_holder
     }
 
     /// Wakes the waiter, because the lock may be free.

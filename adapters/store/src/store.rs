@@ -297,6 +297,10 @@ pub struct Profile {
     /// Whether a lock's name is a key beside Tenure's own keys, whose names it must not take.
     #[doc(hidden)]
     pub has_reserved_names: bool,
+    /// Whether an acquire that blocks tells [`Notices::wait_progress`] of a holder, so that a driver
+    /// need not try first.
+    #[doc(hidden)]
+    pub reports_wait_progress: bool,
 }
 
 impl Profile {
@@ -313,6 +317,7 @@ impl Profile {
             max_name_len: None,
             max_value_len: None,
             has_reserved_names: false,
+            reports_wait_progress: false,
         }
     }
 

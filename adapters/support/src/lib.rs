@@ -29,6 +29,8 @@ pub mod record;
 #[doc(hidden)]
 pub mod reservations;
 mod server_text;
+#[doc(hidden)]
+pub mod session_wait;
 #[cfg(unix)]
 mod signals;
 #[cfg(feature = "sql")]

@@ -170,6 +170,10 @@ impl LockContext {
         Token::new(self.highest_token.load(Ordering::Relaxed))
     }
 
+    pub(crate) fn has_contended_callback(&self) -> bool {
+        self.options.as_ref().is_some_and(|options| options.on_contended.is_some())
+    }
+
     pub(crate) fn notify_contended(&self, contended: Contended) {
         if let Some(Options { on_contended: Some(callback), .. }) = self.options.as_deref() {
             callback(contended);

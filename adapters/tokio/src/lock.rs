@@ -151,13 +151,19 @@ impl Lock {
 
     /// Returns a function that reports this lock's obstacle since this call, in any mode:
     /// a holder, a failure, or `None` if the store has not answered. It explains a cancelled wait.
+    ///
+    /// While the function exists, a wait for an advisory lock begins with a try, like a short one.
     #[doc(hidden)]
     pub fn track_obstacle(
         &self,
     ) -> impl Fn() -> Option<Result<Contended, StoreError>> + Send + Sync + use<> {
         let outcomes = Outcomes::of(&self.context);
         let since = Epoch::begin();
-        move || outcomes.last_obstacle(since)
+        let tracker = outcomes.track();
+        move || {
+            let _lives_as_long_as_this_function = &tracker;
+            outcomes.last_obstacle(since)
+        }
     }
 
     /// Acquires the lock, or campaigns if there is a `value` to publish.
@@ -335,6 +341,9 @@ impl LockBuilder {
 
     /// Sets a callback that runs whenever the store replies that the lock is held, and when a
     /// waiter starts to wait behind others of its process. By default, there is none.
+    ///
+    /// A wait of more than a second for one of PostgreSQL's advisory locks may block without such a
+    /// reply. The callback then runs after about 100 ms, unless the lock is granted before.
     ///
     /// The callback must not block. With a store from [`connect`](crate::connect) it runs on
     /// Tenure's thread, and otherwise in the waiting task.

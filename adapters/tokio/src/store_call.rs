@@ -36,7 +36,10 @@ impl Request {
         notices: Notices,
         time_left: Option<Duration>,
     ) -> ResponseFuture {
-        let notices = notices.with_grace(context.config.grace());
+        // The holder of one part of a permit is reported to nobody.
+        let ignores_holder = context.parent().is_some();
+        let notices =
+            notices.with_grace(context.config.grace()).with_ignored_holder(ignores_holder);
         let context = Arc::clone(context);
         match *self {
             Self::Store(request) => Box::pin(async move {

@@ -2,11 +2,11 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use tenure_core::{Failure, Leader, Promise, ReadToken, Reply, RequestKind, StaleToken, Token};
+use tenure_core::{Leader, ReadToken, Reply, RequestKind, StaleToken, Token};
 use tenure_dialects::{
     postgres::{
         admin,
-        advisory::{self, Locked, Observation},
+        advisory::{self, Observation},
         fence,
         leader::{self, Kind},
         prune,
@@ -16,14 +16,15 @@ use tenure_dialects::{
 use tenure_store::{Call, Grant, Inspection, LeaderRecord, LockName, StoreError};
 use tenure_support::{
     admission::ROW_TIMEOUT,
+    session_wait::{SessionWait, before_timeout, unwatched_progress},
     sql::{Datum, PrunedBatch, Rows, Tables, from_dialect_error, unknown_state},
     timeouts,
 };
-use tokio::time::{Instant, timeout};
 
 use super::{
+    acquire::{Acquire, granted, undone},
     gates::Gates,
-    pool::{Attempt, Holding, LockConnection, Mode, PendingAttempt, Pool},
+    pool::{Attempt, Holding, Pool},
 };
 use crate::acquire_limit::AcquireLimit;
 
@@ -53,7 +54,8 @@ impl Backend {
             RequestKind::Renew { term, .. } => self.renew(attempt, term).await,
             RequestKind::Release { .. } => self.release(attempt).await,
             RequestKind::Disconnect { .. } => {
-                self.pool.disconnect(attempt, within(call.time_left, timeouts::DEFAULT)).await;
+                let limit = before_timeout(call.time_left.unwrap_or(timeouts::DEFAULT));
+                self.pool.disconnect(attempt, limit.min(timeouts::DEFAULT)).await;
                 Ok(Reply::Released)
             }
             RequestKind::Enqueue { .. }
@@ -74,93 +76,24 @@ impl Backend {
         block: bool,
     ) -> Result<Reply, StoreError> {
         // A repeated acquire returns the grant of the first one, if it has one by now.
-        let Some(pending) = self.pool.begin(attempt) else {
+        let Some(acquire) = Acquire::begin(&self.pool, &self.tries, call, attempt) else {
             return match self.pool.holding(attempt) {
                 Some(Holding { token, .. }) => Ok(granted(token, attempt)),
-                None => Err(self.undone("its first request is still in flight")),
+                None => Err(undone(&self.pool, "its first request is still in flight")),
             };
         };
         if !block {
-            return self.send_acquire(call, attempt, &pending, Mode::Try).await;
+            return acquire.send_try(!call.notices.ignores_holder()).await;
         }
 
         // Queue behind this store's other waiters for the lock, so that only one waits at the
         // server.
-        let begun = Instant::now();
         let ticket = self.gates.ticket(attempt.key.number());
-        let limit = call.time_left.map(|time_left| within(Some(time_left), time_left));
-        let _gate = match limit {
-            None => ticket.enter().await,
-            Some(limit) => match timeout(limit, ticket.enter()).await {
-                Ok(gate) => gate,
-                Err(_) => return Ok(Reply::Busy { retry_after: None, holder: None }),
-            },
-        };
-
-        // If no session is ready for a wait, first try without waiting.
-        if !self.pool.can_wait() {
-            let tried = self.send_acquire(call, attempt, &pending, Mode::Try).await?;
-            if !matches!(tried, Reply::Busy { .. }) {
-                return Ok(tried);
-            }
-        }
-        let time_left = call.time_left.map(|time_left| time_left.saturating_sub(begun.elapsed()));
-        self.send_acquire(&Call { time_left, ..*call }, attempt, &pending, Mode::Wait).await
-    }
-
-    /// Sends an acquire on one of the pool's sessions, and records its outcome in `pending`.
-    async fn send_acquire(
-        &self,
-        call: &Call<'_>,
-        attempt: Attempt,
-        pending: &PendingAttempt<'_>,
-        mode: Mode,
-    ) -> Result<Reply, StoreError> {
-        let _permit = match mode {
-            Mode::Try => Some(self.tries.admit(call, self).await?),
-            Mode::Wait => None,
-        };
-        let Some(checkout) = pending.checkout(mode, call.notices.grace(), call.time_left).await?
-        else {
-            return Err(self.undone("it was cancelled"));
-        };
-        let connection = &checkout.connection;
-        let lock = call.lock.as_bytes();
-        let locked = match mode {
-            Mode::Wait => wait(self, connection, lock, attempt.shared, call.time_left).await,
-            Mode::Try => {
-                let limit = within(call.time_left, ROW_TIMEOUT);
-                let acquire =
-                    if attempt.shared { advisory::acquire_shared } else { advisory::acquire };
-                connection.session.converse(acquire(lock, false, Some(limit))).await
-            }
-        };
-
-        match locked {
-            Ok(Locked::Granted { token, backend, .. }) => {
-                // The token may come from a range that an earlier request reserved, so that
-                // request's commit must have been replicated too.
-                connection.session.check_replicated()?;
-                let connection = Arc::clone(connection);
-                let notices = call.notices.clone();
-                if pending.hold(Holding { connection, token, backend, notices, unanswered: false })
-                {
-                    Ok(granted(token, attempt))
-                } else {
-                    Err(self.undone("it was cancelled, or the session has ended"))
-                }
-            }
-            Ok(busy) => {
-                pending.not_granted(connection);
-                Ok(busy.reply(attempt.nonce))
-            }
-            Err(error) => {
-                if error.failure() != Failure::Unknown {
-                    pending.not_granted(connection);
-                }
-                Err(error)
-            }
-        }
+        let unwatched = unwatched_progress(call);
+        let progress = call.notices.wait_progress().unwrap_or(&unwatched);
+        let wait = SessionWait::new(&acquire, call, progress);
+        // Boxed, or every request's future would be as large as that of a wait.
+        Box::pin(wait.run(ticket.enter())).await
     }
 
     async fn renew(&self, attempt: Attempt, term: Duration) -> Result<Reply, StoreError> {
@@ -181,8 +114,8 @@ impl Backend {
             return Ok(Reply::Gone);
         };
         let release = if attempt.shared { advisory::release_shared } else { advisory::release };
-        let released =
-            holding.connection.session.converse(release(attempt.key, holding.token)).await?;
+        let releasing = holding.connection.session.converse(release(attempt.key, holding.token));
+        let released = self.pool.timed(releasing).await?;
         self.pool.freed(attempt);
         Ok(released)
     }
@@ -224,45 +157,6 @@ impl Backend {
     ) -> Result<C::Reply, StoreError> {
         self.pool.any_session().await?.connection.session.converse(operation).await
     }
-
-    fn undone(&self, why: &str) -> StoreError {
-        StoreError::unknown(format!("{self}: the acquire has no result: {why}"))
-    }
-}
-
-/// Waits for `lock` in a series of short statements. Each has a timeout, because the wait may have
-/// none, and would then never notice a silent server.
-async fn wait(
-    backend: &Backend,
-    connection: &LockConnection,
-    lock: &[u8],
-    shared: bool,
-    time_left: Option<Duration>,
-) -> Result<Locked, StoreError> {
-    let begun = Instant::now();
-    let limit = time_left.map_or(Duration::MAX, |time_left| within(Some(time_left), time_left));
-    let acquire = if shared { advisory::acquire_shared } else { advisory::acquire };
-    let keep_waiting = if shared { advisory::keep_waiting_shared } else { advisory::keep_waiting };
-    let mut operation = acquire(lock, true, Some(limit.min(connection.longest_wait)));
-    loop {
-        let locked = timeouts::reply(backend, connection.session.converse(operation)).await?;
-        let left = limit.saturating_sub(begun.elapsed());
-        if left.is_zero() || !matches!(locked, Locked::Busy { .. }) {
-            return Ok(locked);
-        }
-        operation = keep_waiting(lock, left.min(connection.longest_wait));
-    }
-}
-
-/// Returns a timeout that ends before the state machine's, by a tenth or at most 200 ms.
-fn within(time_left: Option<Duration>, max: Duration) -> Duration {
-    let time_left = time_left.unwrap_or(timeouts::DEFAULT);
-    let margin = (time_left / 10).min(Duration::from_millis(200));
-    (time_left - margin).min(max)
-}
-
-fn granted(token: Token, attempt: Attempt) -> Reply {
-    Reply::Granted { nonce: attempt.nonce, token, promise: Promise::Session }
 }
 
 impl Tables for Backend {

@@ -1,5 +1,6 @@
 //! The store that uses advisory locks, which last as long as their session.
 
+mod acquire;
 mod backend;
 mod gates;
 mod heartbeat;

@@ -2,6 +2,7 @@
 
 use std::{
     fmt,
+    pin::pin,
     sync::{
         Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicU64, Ordering},
@@ -10,7 +11,7 @@ use std::{
 };
 
 use foldhash::HashMap;
-use futures_util::future::join5;
+use futures_util::future::{Either, join5, select};
 use tenure_core::{Nonce, Token};
 use tenure_dialects::{
     postgres::{
@@ -23,8 +24,10 @@ use tenure_store::{ConnectError, Notices, StoreError, Tenancy};
 use tenure_support::{ConnectGate, connecting, locked, sql::silence, timeouts};
 use tokio::{
     runtime::Handle,
+    sync::Notify,
     time::{Instant, sleep, timeout},
 };
+use tokio_postgres::Row;
 
 use super::{heartbeat, silence_limit::SilenceLimit};
 use crate::{
@@ -56,6 +59,10 @@ pub(crate) struct Pool {
     me: Weak<Self>,
     next_id: AtomicU64,
     gate: ConnectGate,
+    /// Notified when a session may suit a request that has found none.
+    has_room: Notify,
+    /// How long the latest request took that the server answers at once, in microseconds.
+    round_trip: AtomicU64,
     state: Mutex<State>,
 }
 
@@ -63,6 +70,8 @@ pub(crate) struct Pool {
 pub(crate) struct LockConnection {
     id: u64,
     pub(crate) session: Session,
+    /// The process ID of its backend.
+    pub(crate) backend: i64,
     /// How long one statement may wait for a lock.
     pub(crate) longest_wait: Duration,
     silence_limit: SilenceLimit,
@@ -135,6 +144,8 @@ impl Pool {
             me: Weak::clone(me),
             next_id: AtomicU64::new(0),
             gate: ConnectGate::default(),
+            has_room: Notify::new(),
+            round_trip: AtomicU64::new(0),
             state: Mutex::default(),
         })
     }
@@ -165,7 +176,7 @@ impl Pool {
     pub(crate) fn freed(&self, attempt: Attempt) {
         let mut state = self.state();
         if let Some(Slot::Held(Holding { connection, .. })) = state.slots.remove(&attempt) {
-            state.free(&connection, attempt.key);
+            self.free(state, &connection, attempt.key);
         }
     }
 
@@ -204,13 +215,38 @@ impl Pool {
             Box::pin(self.unlock(connection, attempt.key, limit)).await;
         }
         if let Some(Slot::Held(Holding { connection, .. })) = slot {
-            self.state().free(&connection, attempt.key);
+            self.free(self.state(), &connection, attempt.key);
         }
     }
 
     /// Returns whether an idle session is available to wait for a lock.
     pub(crate) fn can_wait(&self) -> bool {
         self.state().connections.iter().any(Entry::is_idle)
+    }
+
+    /// Opens sessions until one is idle. With `and_spare`, a second one must be available too.
+    pub(crate) async fn prepare_wait(&self, and_spare: bool) -> Result<(), StoreError> {
+        let needed = if and_spare { 2 } else { 1 };
+        let is_ready = |state: &mut State| {
+            let available = state.connections.iter().filter(|entry| entry.is_available());
+            (available.count() >= needed && state.connections.iter().any(Entry::is_idle))
+                .then_some(())
+        };
+        self.find(self.address.total_timeout(), is_ready).await
+    }
+
+    /// Returns how long the latest [timed](Self::timed) request took.
+    pub(crate) fn round_trip(&self) -> Duration {
+        Duration::from_micros(self.round_trip.load(Ordering::Relaxed))
+    }
+
+    /// Awaits a `request` that the server answers at once, and takes its time as the round trip.
+    pub(crate) async fn timed<T>(&self, request: impl Future<Output = T>) -> T {
+        let sent = Instant::now();
+        let result = request.await;
+        let micros = sent.elapsed().as_micros().try_into().unwrap_or(u64::MAX);
+        self.round_trip.store(micros, Ordering::Relaxed);
+        result
     }
 
     /// Opens the first session, and runs the self-check on it. The caller sets the timeout.
@@ -246,6 +282,13 @@ impl Pool {
         });
     }
 
+    /// Records that the session does not hold the lock.
+    fn free(&self, mut state: MutexGuard<'_, State>, connection: &LockConnection, key: Key) {
+        state.free(connection, key);
+        drop(state);
+        self.has_room.notify_waiters();
+    }
+
     async fn fit_silence_limit(&self, connection: &LockConnection) -> Result<(), StoreError> {
         let longest_grace = || self.state().longest_grace(connection).unwrap_or_default();
         connection.silence_limit.fit(&connection.session, longest_grace).await
@@ -262,15 +305,42 @@ impl Pool {
         }
     }
 
-    /// Opens sessions until `select` finds a suitable one, for at most `limit`.
+    /// Returns the session that `choose` finds within `limit`. That may be a new one, or one that
+    /// becomes suitable sooner, as when its blocking request for a free lock is granted.
     async fn find<T: Send + 'static>(
         &self,
         limit: Duration,
-        select: impl Fn(&mut State) -> Option<T>,
+        choose: impl Fn(&mut State) -> Option<T>,
+    ) -> Result<T, StoreError> {
+        let existing = || choose(&mut self.state());
+        if let Some(found) = existing() {
+            return Ok(found);
+        }
+
+        let freed = async {
+            loop {
+                let has_room = self.has_room.notified();
+                if let Some(found) = existing() {
+                    return found;
+                }
+                has_room.await;
+            }
+        };
+        match select(pin!(freed), pin!(self.open_until(limit, &choose))).await {
+            Either::Left((found, _)) => Ok(found),
+            Either::Right((opened, _)) => opened,
+        }
+    }
+
+    /// Opens sessions until `choose` finds a suitable one, for at most `limit`.
+    async fn open_until<T: Send + 'static>(
+        &self,
+        limit: Duration,
+        choose: impl Fn(&mut State) -> Option<T>,
     ) -> Result<T, StoreError> {
         let begun = Instant::now();
         loop {
-            let existing = || select(&mut self.state()).map(Some);
+            let existing = || choose(&mut self.state()).map(Some);
             let me = Weak::clone(&self.me);
             let open = || async move {
                 if let Some(pool) = me.upgrade() {
@@ -308,21 +378,25 @@ impl Pool {
     ) -> Result<Arc<LockConnection>, StoreError> {
         session.prepare_on_first_use(&STATEMENTS);
         let (silence_limit, set_limit) = SilenceLimit::initial();
+        let settings = format!("{SETTINGS}; {set_limit}");
         let client = session.client();
         // They are sent in this order. `LEARN_RESERVE` needs the settings, and may fail.
-        let (prepared, set, _, _, row) = join5(
+        let setting_up = join5(
             session.prepare_now(),
-            client.batch_execute(&format!("{SETTINGS}; {set_limit}")),
+            client.batch_execute(&settings),
             // Not every server platform supports this setting.
             client.batch_execute(CHECK_CLIENT),
             client.batch_execute(advisory::LEARN_RESERVE),
             client.query_typed_one(LONGEST_WAIT, &[]),
-        )
-        .await;
-        let millis = prepared.and(set).and(row).and_then(|row| row.try_get::<_, i64>(0));
-        let millis = millis.map_err(|error| not_connected(&self.address, &error))?;
+        );
+        let (prepared, set, _, _, row) = self.timed(setting_up).await;
+
+        let numbers = |row: Row| Ok((row.try_get::<_, i64>(0)?, row.try_get::<_, i64>(1)?));
+        let numbers = prepared.and(set).and(row).and_then(numbers);
+        let (millis, backend) = numbers.map_err(|error| not_connected(&self.address, &error))?;
         let longest_wait = Duration::from_millis(millis.unsigned_abs());
-        let connection = Arc::new(LockConnection { id, session, longest_wait, silence_limit });
+        let connection =
+            Arc::new(LockConnection { id, session, backend, longest_wait, silence_limit });
         self.runtime.spawn(heartbeat::run(Weak::clone(&self.me), Arc::downgrade(&connection)));
         Ok(connection)
     }
@@ -372,9 +446,11 @@ SELECT set_config(name, value, false) FROM (VALUES
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
 /// A waiting statement has a snapshot, and a holder's `CREATE INDEX CONCURRENTLY` waits until that
-/// is gone. So a wait ends after 500 ms, and before the server would report a deadlock.
-const LONGEST_WAIT: &str = "SELECT least(500, greatest(10, setting::bigint / 2)) \
-                            FROM pg_settings WHERE name = 'deadlock_timeout'";
+/// is gone. So a wait ends after 500 ms, and before the server would report a deadlock. The
+/// second column is the session's process ID.
+const LONGEST_WAIT: &str = "\
+SELECT least(500, greatest(10, setting::bigint / 2)), pg_backend_pid()::bigint \
+FROM pg_settings WHERE name = 'deadlock_timeout'";
 
 /// Makes a backend that waits for a lock notice a closed connection. Needs PostgreSQL 14.
 const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";
@@ -531,21 +607,32 @@ impl PendingAttempt<'_> {
         Ok(checkout)
     }
 
+    /// Returns the process ID of the backend at which the attempt has a request in flight.
+    pub(crate) fn backend(&self) -> Option<i64> {
+        match self.pool.state().slots.get(&self.attempt)? {
+            Slot::Sent(connection) | Slot::Undone(connection) => Some(connection.backend),
+            Slot::Begun | Slot::Held(_) => None,
+        }
+    }
+
     /// Records that the lock was not granted. The attempt may ask again.
     pub(crate) fn not_granted(&self, connection: &LockConnection) {
         let mut state = self.pool.state();
         // If it was undone meanwhile, another attempt may have taken its place in the session.
         if let Some(slot @ Slot::Sent(_)) = state.slots.get_mut(&self.attempt) {
             *slot = Slot::Begun;
-            state.free(connection, self.attempt.key);
+            self.pool.free(state, connection, self.attempt.key);
         }
     }
 
     /// Records the grant. Returns `false` if the attempt was undone or the session has ended.
     pub(crate) fn hold(&self, holding: Holding) -> bool {
         let mut state = self.pool.state();
-        if let Some(entry) = state.entry(&holding.connection) {
+        if let Some(entry) = state.entry(&holding.connection)
+            && entry.waiting
+        {
             entry.waiting = false;
+            self.pool.has_room.notify_waiters();
         }
         match state.slots.get_mut(&self.attempt) {
             Some(slot @ Slot::Sent(_)) => {
@@ -574,7 +661,7 @@ impl Drop for PendingAttempt<'_> {
         if let Some(pool) = self.pool.me.upgrade() {
             self.pool.runtime.spawn(async move {
                 pool.unlock(&connection, attempt.key, timeouts::DEFAULT).await;
-                pool.state().free(&connection, attempt.key);
+                pool.free(pool.state(), &connection, attempt.key);
             });
         }
     }

@@ -22,8 +22,8 @@ use crate::{address::Address, self_check::Checked, tables::delegate_tables};
 /// also excludes other clients that lock this number. It has no TTL and ends with its session.
 ///
 /// Uncontended locks share up to four connections. Waiting takes one more connection for each lock;
-/// this store's waiters for that lock are served in FIFO order. Each reader of a lock needs a
-/// connection of its own.
+/// this store's waiters for that lock are served in FIFO order. A wait of at most a second leaves
+/// another connection open beside it. Each reader of a lock needs a connection of its own.
 ///
 /// These locks cannot be listed, because the server does not keep their names.
 #[derive(Clone)]
@@ -69,6 +69,7 @@ impl Store for PostgresAdvisoryStore {
     fn profile(&self) -> Profile {
         let mut profile = Profile::new(Waiting::Block, Duration::from_millis(1));
         profile.max_name_len = Some(NAME_MAX);
+        profile.reports_wait_progress = true;
         profile
     }
 

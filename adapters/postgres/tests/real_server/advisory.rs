@@ -249,17 +249,16 @@ async fn a_waiter_is_granted_the_lock_on_release() {
         assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
         execute(&store, &lock, release(1)).await.unwrap();
     });
-    held(2, waited);
+    let holder = held(2, waited);
     let short_timeout = Some(Duration::from_millis(300));
     let (first, second) = tokio::join!(
         execute_within(&store, &lock, wait(3), short_timeout),
         execute_within(&store, &lock, wait(4), short_timeout)
     );
-    assert_eq!(
-        (first.unwrap(), second.unwrap()),
-        (BUSY, BUSY),
-        "at the server, and in line behind"
-    );
+    // One has waited at the server, and the other in line behind it.
+    for reply in [first.unwrap(), second.unwrap()] {
+        assert!([busy(holder), BUSY].contains(&reply), "{reply:?}");
+    }
     execute(&store, &lock, release(2)).await.unwrap();
     assert!(is_free(&client, "a").await);
 }

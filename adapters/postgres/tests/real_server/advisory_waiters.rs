@@ -62,7 +62,7 @@ impl Contest {
     }
 }
 
-async fn acquire(
+pub(crate) async fn acquire(
     lock: Lock,
     path: Option<Access>,
     timeout: Option<Duration>,

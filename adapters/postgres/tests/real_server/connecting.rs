@@ -194,7 +194,7 @@ async fn weak_server_defaults_are_overridden() {
     execute(&advisory, &lock, acquire(1)).await.unwrap();
     let time_left = Some(Duration::from_millis(2500));
     let waited = execute_within(&advisory, &lock, wait(2), time_left).await.unwrap();
-    assert_eq!(waited, Reply::Busy { retry_after: None, holder: None }, "it waited to the end");
+    assert!(matches!(waited, Reply::Busy { .. }), "it waited to the end: {waited:?}");
     let forever = execute_within(&advisory, &lock, wait(3), None);
     assert!(timeout(Duration::from_millis(1500), forever).await.is_err(), "or without an end");
     assert_eq!(execute(&advisory, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });

@@ -5,6 +5,7 @@
 mod admin;
 mod admission;
 mod advisory;
+mod advisory_hand_off;
 mod advisory_waiters;
 mod batches;
 mod connecting;

@@ -172,8 +172,8 @@ async fn a_long_wait_ends_without_the_lock() {
     let store = database.advisory().await;
     let holder = database.advisory().await;
     let lock = name("a");
-    held(1, execute(&holder, &lock, acquire(1)).await);
+    let token = held(1, execute(&holder, &lock, acquire(1)).await);
     let waited =
         in_time(execute_within(&store, &lock, wait(2), Some(Duration::from_millis(1500)))).await;
-    assert_eq!(waited.unwrap(), Reply::Busy { retry_after: None, holder: None });
+    assert_eq!(waited.unwrap(), Reply::Busy { retry_after: None, holder: Some(token) });
 }

@@ -7,6 +7,7 @@
 mod demand;
 pub(crate) mod holders;
 mod mode;
+mod needs;
 mod outcomes;
 mod registry;
 mod window;
@@ -14,6 +15,7 @@ mod window;
 pub(crate) use self::{
     demand::Demand,
     mode::Mode,
+    needs::{reports_progress, wait_needs},
     outcomes::{Epoch, Obstacle, Outcomes, correct, timeout_error},
     registry::{Key, Registered, Registry},
     window::Window,

@@ -5,7 +5,7 @@
 //! wait must end as `Busy` only if the lock really was taken during it (L16).
 
 use std::sync::{
-    Arc, Mutex,
+    Arc, Mutex, Weak,
     atomic::{AtomicU64, Ordering},
 };
 
@@ -66,6 +66,8 @@ struct State {
     /// Whether the store's client is still holding that request back to limit its load. It sends
     /// requests in FIFO order, so only the latest one is tracked.
     admission: Admission,
+    /// Alive while a caller may ask for the obstacle of a cancelled wait.
+    trackers: Weak<()>,
 }
 
 impl Outcomes {
@@ -147,6 +149,19 @@ impl Outcomes {
     /// Records that a caller waits behind others of its process, instead of asking the store.
     pub(crate) fn queued(&self) {
         locked(&self.0).queued_at = Epoch::current();
+    }
+
+    /// Records that a caller may cancel its wait and ask for the obstacle, until the result is
+    /// dropped.
+    pub(crate) fn track(&self) -> Arc<()> {
+        let state = &mut *locked(&self.0);
+        let tracker = state.trackers.upgrade().unwrap_or_default();
+        state.trackers = Arc::downgrade(&tracker);
+        tracker
+    }
+
+    pub(crate) fn is_tracked(&self) -> bool {
+        locked(&self.0).trackers.strong_count() > 0
     }
 
     pub(crate) fn failures(&self) -> u64 {

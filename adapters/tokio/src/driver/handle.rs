@@ -7,11 +7,12 @@ use std::{
 };
 
 use tenure_core::{Token, Wait};
+use tenure_store::WaitNeeds;
 use tokio::runtime::Handle;
 
 use super::{schedulers, task::LeaseTask, view::LeaseView};
 use crate::{
-    contention::{Demand, Mode, Outcomes},
+    contention::{Demand, Mode, Outcomes, reports_progress, wait_needs},
     context::LockContext,
     engine::{Engine, Milestone, Report},
     error::AcquireError,
@@ -36,12 +37,28 @@ pub(crate) enum Purpose {
     Lock(Mode),
     /// The single try with which a wait for a caller's lock ends (L23).
     LastTry(Mode),
-    /// The attempt of a local queue, which has no caller yet.
-    Attempt(Outcomes),
+    /// The attempt of a local queue, which has no caller yet. It has its first waiter's needs, if
+    /// the store reports the progress of a wait.
+    Attempt(Outcomes, Option<WaitNeeds>),
     /// A part of a composed lock, whose caller has already passed the local queue.
     Part,
     /// A campaign, with the value to publish.
     Campaign(Arc<[u8]>),
+}
+
+impl Purpose {
+    /// Returns what the store must find out while a request blocks, if it can.
+    fn needs(&self, lock: &LockContext, wait: Wait) -> Option<WaitNeeds> {
+        if let Self::Attempt(_, needs) = self {
+            return *needs;
+        }
+        if !reports_progress(lock) || !lock.can_wait(wait) {
+            return None;
+        }
+
+        let end = if let Wait::Until(end) = wait { Some(end) } else { None };
+        Some(wait_needs(lock, &Outcomes::of(lock), end))
+    }
 }
 
 impl Driver {
@@ -72,13 +89,16 @@ impl Driver {
         let value =
             if let Purpose::Campaign(value) = &purpose { Some(Arc::clone(value)) } else { None };
         let mut engine = Engine::new(Arc::clone(context), entropy, wait, value);
+        if let Some(needs) = purpose.needs(context, wait) {
+            engine.follow_progress(needs);
+        }
         match purpose {
             Purpose::Lock(mode) => engine.queue_locally(mode, wait),
             Purpose::LastTry(mode) => {
                 engine.queue_locally(mode, wait);
                 engine.make_last_try();
             }
-            Purpose::Attempt(outcomes) => engine.serve_queue(outcomes),
+            Purpose::Attempt(outcomes, _) => engine.serve_queue(outcomes),
             Purpose::Part | Purpose::Campaign(_) => {}
         }
 

@@ -1,9 +1,12 @@
 //! The failures and refusals that an acquire has met, from which its final error is built.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
-use tenure_core::{DenyReason, FastPoller, Instant, Nonce, Refusal, Refusals, Token};
-use tenure_store::StoreError;
+use tenure_core::{DenyReason, FastPoller, Instant, Nonce, Refusal, Refusals, RequestKind, Token};
+use tenure_store::{StoreError, WaitProgress};
 
 use crate::{
     contention::{Epoch, Outcomes, correct},
@@ -19,8 +22,8 @@ use crate::{
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
     pub(super) contended: Option<Contended>,
-    /// Whether the store itself has refused this acquire. It is also set for a queued writer that
-    /// must take the turnstile as if it had been refused.
+    /// Whether the store itself has refused this acquire. It is also set for a queued or stalled
+    /// writer, which must take the turnstile as if it had been refused.
     pub(super) was_refused: bool,
     /// The causes of the refusals. Those of a local queue's attempt are reported to the queue.
     pub(super) refusals: Refusals,
@@ -33,6 +36,8 @@ pub(super) struct History {
     pub(super) began: Epoch,
     /// Set until a caller receives the lease, if the acquire belongs to a local queue.
     pub(super) attempt: Option<Attempt>,
+    /// Set if the store reports the progress of requests that block.
+    pub(super) blocked: Option<Blocked>,
     /// When the caller's wait ends.
     pub(super) until: Option<Instant>,
     /// The place among the process's entries in the store's queue, until the wait ends.
@@ -55,6 +60,13 @@ pub(super) struct Attempt {
     pub(super) highest_holder: Option<Token>,
 }
 
+/// The progress of a wait that blocks in the store.
+pub(super) struct Blocked {
+    pub(super) progress: Arc<WaitProgress>,
+    /// The latest request that blocks, and when it was sent.
+    pub(super) request: Option<(RequestKind, Epoch)>,
+}
+
 /// What an attempt tells its local queue.
 pub(crate) enum Report {
     Replied {
@@ -64,6 +76,8 @@ pub(crate) enum Report {
         after: Duration,
     },
     Refused(Contended),
+    /// A request that blocks has had no reply for a moment, so it probably waits for a holder.
+    Stalled,
     /// The cause of a refusal by one server, whose request was `sent` then.
     Cause {
         sent: Epoch,

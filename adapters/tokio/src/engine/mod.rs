@@ -11,6 +11,7 @@ mod history;
 mod in_flight;
 pub(crate) mod metrics;
 mod obstacles;
+mod progress;
 mod publisher;
 mod queries;
 mod queueing;

@@ -115,9 +115,11 @@ impl Engine {
         let mut received = self.receive_notices(inbox);
         let mut next = 0;
         while let Some((entry, response)) = self.in_flight.poll_next(&mut next, cx) {
+            self.note_progress();
             self.respond(&entry, response);
             received = true;
         }
+        self.note_progress();
         received
     }
 
@@ -169,8 +171,11 @@ impl Engine {
             *batch = Some(DueRenewal { op, nonce: *nonce, term: *term, time_left });
         } else {
             let seniority = self.reserver.map(|reserver| reserver.seniority(now));
-            let notices =
-                inbox.notices().with_admission(entry.admission.clone()).with_seniority(seniority);
+            let notices = inbox
+                .notices()
+                .with_admission(entry.admission.clone())
+                .with_seniority(seniority)
+                .with_wait_progress(self.begin_blocking(&entry));
             let send = entry.request.send(&self.context, notices, time_left);
             entry.future = Some(match self.waiter() {
                 Some(waiter) => waiter.pace(&entry.request, send),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tenure_core::Wait;
+use tenure_store::WaitNeeds;
 
 use crate::{
     contention::Outcomes,
@@ -20,8 +21,10 @@ pub(super) struct Attempt {
     /// Whether it uses the settings of a later waiter, because the first waiter's requests timed
     /// out.
     pub(super) overtakes: bool,
-    /// Whether it waits for another holder: it was refused, or it blocks.
+    /// Whether it waits for another holder: it was refused, or has blocked for a moment.
     pub(super) is_contended: bool,
+    /// What the store finds out while it blocks, if the store reports that.
+    pub(super) needs: Option<WaitNeeds>,
 }
 
 impl Attempt {
@@ -31,9 +34,10 @@ impl Attempt {
         wait: Wait,
         overtakes: bool,
         outcomes: Outcomes,
+        needs: Option<WaitNeeds>,
     ) -> Result<Self, AcquireError> {
-        let driver = Driver::start(lock, wait, Purpose::Attempt(outcomes))?;
-        Ok(Self { driver, wait, overtakes, is_contended: false })
+        let driver = Driver::start(lock, wait, Purpose::Attempt(outcomes, needs))?;
+        Ok(Self { driver, wait, overtakes, is_contended: false, needs })
     }
 
     /// Returns the lock whose settings it has.

@@ -2,7 +2,7 @@
 //!
 //! A request that blocks is never refused, so it cannot tell a held lock from a silent store. A
 //! probe, sent before or alongside it, can. That lets a wait end as `Busy` only if the lock was
-//! really taken (L16).
+//! really taken (L16). A store that reports the progress of a wait needs no probe before it.
 
 use std::time::Duration;
 
@@ -16,12 +16,15 @@ pub(super) struct Probe {
     pub(super) running: Option<Attempt>,
     /// When the latest probe began.
     started_at: Option<Instant>,
+    /// Whether a new waiter needs an answer that the attempt would not bring in time.
+    pub(super) is_wanted: bool,
 }
 
 impl Probe {
     pub(super) fn started(&mut self, attempt: Attempt, now: Instant) {
         self.running = Some(attempt);
         self.started_at = Some(now);
+        self.is_wanted = false;
     }
 
     pub(super) const fn has_finished_one(&self) -> bool {

@@ -4,11 +4,12 @@ use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
 
 use tenure_core::{Turnstile, Wait, Waiting};
 use tenure_store::{ErrorKind, Inspection, Sharing};
-use tokio::time::{sleep, timeout};
+use tenure_support::session_wait::FIRST_MOMENT;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::lease;
 use crate::{
-    contention::{Demand, Epoch, Mode, Outcomes, correct, timeout_error},
+    contention::{Demand, Epoch, Mode, Outcomes, correct, reports_progress, timeout_error},
     context::LockContext,
     error::AcquireError,
     guard::Guard,
@@ -36,13 +37,15 @@ pub(super) async fn acquire(
 ) -> Result<Guard, AcquireError> {
     let time_left = lease::time_left(lock, wait).unwrap_or(Duration::MAX);
     let mode = Mode::Writer(when);
+    let began = Instant::now();
 
     // A request that blocks in the store is never refused, so one that does not block goes first.
-    // A local queue does that once for all its waiters.
+    // A local queue does that once for all its waiters, and some stores do it by themselves.
     let blocks = lock.config.waiting() == Waiting::Block && !time_left.is_zero();
-    let tries_first = blocks && !mode.uses_local_queue(lock);
-    let outcomes = tries_first.then(|| (Outcomes::of(lock), Epoch::begin()));
-    if let Some((outcomes, since)) = &outcomes {
+    let blocks_alone = blocks && !mode.uses_local_queue(lock);
+    let tries_first = blocks_alone && !reports_progress(lock);
+    let outcomes = blocks_alone.then(|| (Outcomes::of(lock), Epoch::begin()));
+    if tries_first && let Some((outcomes, since)) = &outcomes {
         let tried = timeout(time_left, lease::acquire(lock, Wait::Once)).await;
         match tried {
             Ok(Ok(guard)) => return Ok(guard),
@@ -60,7 +63,7 @@ pub(super) async fn acquire(
     let mut held = None;
     let keep_readers_out = async {
         if when == Turnstile::WhenReadersHold {
-            until_readers_hold(lock).await;
+            until_readers_hold(lock, began).await;
         }
         hold(turnstile, &mut held).await
     };
@@ -80,17 +83,34 @@ pub(super) async fn acquire(
         let _ = timeout(turnstile.config.attempt_timeout(), held.clean_up()).await;
     }
 
-    let obstacle = || outcomes.and_then(|(outcomes, since)| outcomes.obstacle(since));
-    granted
-        .map(|(driver, token)| Guard::new(driver, token))
-        .map_err(|error| correct(error, obstacle()))
+    match (granted, outcomes) {
+        (Ok((driver, token)), _) => Ok(Guard::new(driver, token)),
+        (Err(error), Some((outcomes, since))) => Err(explain(error, &outcomes, since)),
+        (Err(error), None) => Err(error),
+    }
 }
 
-/// Inspects `lock` with growing pauses until readers hold it.
-async fn until_readers_hold(lock: &LockContext) {
+/// Corrects the `error` of a wait that has blocked in the store. Its machine takes silence for a
+/// holder, and knows only its own requests (L16).
+fn explain(error: AcquireError, outcomes: &Outcomes, since: Epoch) -> AcquireError {
+    match (error, outcomes.obstacle(since)) {
+        (AcquireError::Busy(_), None) => timeout_error(outcomes.held_back(since)),
+        (error, obstacle) => correct(error, obstacle),
+    }
+}
+
+/// Inspects `lock` with growing pauses until readers hold it. The writer's wait `began` then.
+async fn until_readers_hold(lock: &LockContext, began: Instant) {
     let in_queue = lock.store.guarantees().sharing == Sharing::Queued;
     let mut pause = if in_queue { LONGEST_PAUSE } else { FIRST_PAUSE };
     let longest = if in_queue { LONGEST_PAUSE_IN_QUEUE } else { LONGEST_PAUSE };
+
+    // While a request blocks, the store itself holds off new readers, and a hand-off needs no
+    // inspection.
+    if lock.config.waiting() == Waiting::Block {
+        sleep_until(began + FIRST_MOMENT).await;
+        pause = pause.max(FIRST_MOMENT);
+    }
 
     let inspect = || timeout(lock.config.attempt_timeout(), lock.store.inspect(&lock.name));
     while !matches!(inspect().await, Ok(Ok(Inspection::Shared { .. }))) {

@@ -7,11 +7,12 @@
 use std::{sync::Arc, task::Context};
 
 use tenure_core::Wait;
+use tenure_store::{HolderUse, WaitNeeds};
 use tokio::time::Instant;
 
 use super::LocalQueue;
 use crate::{
-    contention::Epoch,
+    contention::{Epoch, reports_progress, wait_needs},
     error::AcquireError,
     local_queue::{attempt::Attempt, caller::Caller},
 };
@@ -70,7 +71,7 @@ impl LocalQueue {
         // Behind a local holder, the queue makes a single try, in case that holder's lease was
         // broken.
         let wait = if self.holder.is_some() { Wait::Once } else { Wait::Forever };
-        self.attempt = Some(self.start_attempt(caller, wait)?);
+        self.attempt = Some(self.start_attempt(caller, wait, None)?);
         self.poll_attempts(cx, now);
         Ok(None)
     }
@@ -84,9 +85,10 @@ impl LocalQueue {
         is_urgent: bool,
     ) -> Result<Option<Instant>, AcquireError> {
         let must_wait = self.holder.is_some() || self.probe.has_finished_one();
-        if self.attempt.is_none() && must_wait {
-            let mut attempt = self.start_attempt(caller, self.blocking_wait(caller))?;
-            attempt.is_contended = true;
+        if self.attempt.is_none() && (must_wait || reports_progress(&caller.lock)) {
+            let wait = self.blocking_wait(caller);
+            let mut attempt = self.start_attempt(caller, wait, self.needs_of(caller))?;
+            attempt.is_contended = must_wait;
             self.attempt = self.poll_attempt(attempt, cx, now);
         }
 
@@ -95,7 +97,7 @@ impl LocalQueue {
             return Ok(Some(due));
         }
 
-        self.probe.started(self.start_attempt(caller, Wait::Once)?, now);
+        self.probe.started(self.start_attempt(caller, Wait::Once, None)?, now);
         self.poll_attempts(cx, now);
         Ok(None)
     }
@@ -109,11 +111,34 @@ impl LocalQueue {
         }
     }
 
+    /// Returns what the store must find out for `caller`, if it reports the progress of a wait.
+    fn needs_of(&self, caller: &Caller) -> Option<WaitNeeds> {
+        if !reports_progress(&caller.lock) {
+            return None;
+        }
+        // The waiters already know a local holder, and its token.
+        if self.holder.is_some() {
+            return Some(WaitNeeds::default());
+        }
+
+        let end = caller.timeout.map(|timeout| timeout.end);
+        Some(wait_needs(&caller.lock, &self.outcomes, end))
+    }
+
+    /// Returns whether a new waiter wants to hear of a holder, but neither an earlier reply nor the
+    /// running attempt will tell it soon.
+    pub(super) fn needs_own_probe(&self, caller: &Caller) -> bool {
+        let is_quiet = |needs: WaitNeeds| needs.holder == HolderUse::AtTimeout;
+        self.attempt.as_ref().and_then(|attempt| attempt.needs).is_some_and(is_quiet)
+            && self.outcomes.obstacle(Epoch::default()).is_none()
+            && self.needs_of(caller).is_some_and(|needs| !is_quiet(needs))
+    }
+
     fn next_probe_at(&self, caller: &Caller, now: Instant, is_urgent: bool) -> Option<Instant> {
         if self.probe.running.is_some() {
             return None;
         }
-        if self.attempt.is_none() || is_urgent {
+        if self.attempt.is_none() || is_urgent || self.probe.is_wanted {
             return Some(now);
         }
 
@@ -156,8 +181,13 @@ impl LocalQueue {
         Some(holder.checked_at + longest_poll_pause)
     }
 
-    fn start_attempt(&self, caller: &Caller, wait: Wait) -> Result<Attempt, AcquireError> {
+    fn start_attempt(
+        &self,
+        caller: &Caller,
+        wait: Wait,
+        needs: Option<WaitNeeds>,
+    ) -> Result<Attempt, AcquireError> {
         let overtakes = !self.waiters.is_first(caller);
-        Attempt::start(&caller.lock, wait, overtakes, self.outcomes.clone())
+        Attempt::start(&caller.lock, wait, overtakes, self.outcomes.clone(), needs)
     }
 }

@@ -21,7 +21,7 @@ use crate::{
     contention::{
         Demand, Epoch, Obstacle, Outcomes,
         holders::{self, Release, Releases},
-        timeout_error,
+        reports_progress, timeout_error,
     },
     context::{Contended, LockContext},
     driver::Driver,
@@ -82,6 +82,9 @@ impl LocalQueue {
     pub(super) fn join(&mut self, caller: Arc<Caller>) {
         if !self.is_idle() {
             self.outcomes.queued();
+        }
+        if self.needs_own_probe(&caller) {
+            self.probe.is_wanted = true;
         }
         self.waiters.add(caller);
     }
@@ -203,6 +206,7 @@ impl LocalQueue {
                 Report::Replied { took } => self.slow_link.replied(took),
                 Report::TimedOut { after } => self.slow_link.timed_out(attempt.lock(), after),
                 Report::Refused(holder) => self.refused(&mut attempt, holder),
+                Report::Stalled => attempt.is_contended = true,
                 Report::Cause { sent, refusal } => self.last_tries.refused(sent, refusal),
                 Report::Failed { error, is_down } => self.request_failed(&attempt, error, is_down),
             }
@@ -350,7 +354,16 @@ impl LocalQueue {
         // A local holder's lease may have been broken, and the first waiter could then have the
         // lock.
         let doubts_holder = self.holder.is_some() && self.waiters.is_first(caller);
-        !has_met_holder || doubts_holder
+        !has_met_holder || doubts_holder || self.lacks_holders_token(caller)
+    }
+
+    /// Returns whether the caller's error would name no holder. A store that reports the progress
+    /// of a wait reads the holder in time only for the first waiter.
+    fn lacks_holders_token(&self, caller: &Caller) -> bool {
+        let obstacle = self.outcomes.obstacle(caller.since);
+        matches!(obstacle, Some(Ok(Contended { holder: None, .. })))
+            && reports_progress(&caller.lock)
+            && !self.waiters.is_first(caller)
     }
 
     /// Ends a wait. If it has met no obstacle, the caller is told why its request has no reply.

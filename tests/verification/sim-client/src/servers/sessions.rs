@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use tenure_core::{Nonce, Promise, Reply, RequestKind};
+use tenure_core::{Nonce, Promise, Reply, RequestKind, Token};
 
 use super::entry::{Entry, next_token};
 use crate::time::Micros;
@@ -37,6 +37,9 @@ impl Sessions {
                     Some((holder, entry)) if *holder == nonce => {
                         Reply::Granted { nonce, token: entry.token, promise: Promise::Session }
                     }
+                    Some((_, entry)) if !block => {
+                        Reply::Busy { retry_after: None, holder: Some(entry.token) }
+                    }
                     Some(_) | None => Reply::Busy { retry_after: None, holder: None },
                 }
             }
@@ -52,9 +55,25 @@ impl Sessions {
     /// Ends the session's hold or wait. An acquire that is still on its way has no effect.
     pub(crate) fn close(&mut self, name: &str, nonce: Nonce) {
         self.closed.insert(nonce);
+        self.leave(name, nonce);
+    }
+
+    /// Ends the session's hold or wait. It may ask again.
+    pub(crate) fn leave(&mut self, name: &str, nonce: Nonce) {
         if let Some(queue) = self.by_name.get_mut(name) {
             queue.retain(|(own, _)| *own != nonce);
         }
+    }
+
+    /// Returns the token of the holder, unless that is `nonce`.
+    pub(crate) fn other_holder(&self, name: &str, nonce: Nonce) -> Option<Token> {
+        let (holder, entry) = self.by_name.get(name)?.first()?;
+        (*holder != nonce).then_some(entry.token)
+    }
+
+    /// Returns whether `nonce` waits behind a holder.
+    pub(crate) fn is_waiting(&self, name: &str, nonce: Nonce) -> bool {
+        self.by_name.get(name).into_iter().flatten().skip(1).any(|(own, _)| *own == nonce)
     }
 
     pub(super) fn entries(&self, name: &str) -> impl Iterator<Item = Entry> {

@@ -5,7 +5,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tenure::{Basis, Client, Lock, LockBuilder, Member, MultiGuard, MultiLock, Semaphore, Token};
+use tenure::{
+    AcquireError, Basis, Client, Lock, LockBuilder, Member, MultiGuard, MultiLock, Semaphore, Token,
+};
 use tokio::time::timeout;
 
 use super::{
@@ -93,10 +95,13 @@ async fn call(world: &Arc<World>, client: &Client, id: usize) {
     let obstacle = if may_cancel { Some(lock.track_obstacle()) } else { None };
     let guard = match acquire(lock.clone(), other, caller, world.scenario.limit).await {
         Ok(guard) => guard,
-        Err(outcome) => {
+        Err(error) => {
+            if let Some(AcquireError::Busy(contended)) = &error {
+                world.state().history.calls[id].named_holder = contended.holder;
+            }
             let was_explained = obstacle.is_some_and(|obstacle| obstacle().is_some());
             world.state().history.calls[id].was_explained = was_explained;
-            return record(outcome);
+            return record(error.map_or(Outcome::Cancelled, |error| Outcome::Failed(error.kind())));
         }
     };
     drop(obstacle);
@@ -126,9 +131,12 @@ fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     let caller = world.caller(id);
     let busy = Arc::clone(world);
     let failed = Arc::clone(world);
-    let builder = builder(world, client, NAME, caller.settings)
-        .on_contended(move |_| busy.state().history.calls[id].was_told_busy = true)
+    let mut builder = builder(world, client, NAME, caller.settings)
         .on_failure(move |_| failed.state().history.calls[id].was_told_failure = true);
+    if world.scenario.has_callbacks() {
+        builder =
+            builder.on_contended(move |_| busy.state().history.calls[id].was_told_busy = true);
+    }
     let builder = if caller.has_label { builder.identify(Some(&id.to_string())) } else { builder };
     let lock = builder.build().expect("valid settings");
     if caller.has_seen_higher {
@@ -137,13 +145,14 @@ fn lock(world: &Arc<World>, client: &Client, id: usize) -> Lock {
     lock
 }
 
-/// Acquires `lock` in the caller's mode. `other` is the second member of a [`Mode::Pair`].
+/// Acquires `lock` in the caller's mode. `other` is the second member of a [`Mode::Pair`]. A
+/// cancelled wait has no error.
 async fn acquire(
     lock: Lock,
     other: LockBuilder,
     caller: Caller,
     permits: u32,
-) -> Result<MultiGuard, Outcome> {
+) -> Result<MultiGuard, Option<AcquireError>> {
     let other = (caller.mode == Mode::Pair).then(|| other.build().expect("valid settings").into());
     let member = match caller.mode {
         Mode::Plain | Mode::Pair => Member::from(lock),
@@ -158,11 +167,11 @@ async fn acquire(
         Wait::Forever => lock.acquire().await,
         Wait::Once => lock.try_acquire().await,
         Wait::Timeout(limit) => lock.acquire_timeout(Duration::from_micros(limit)).await,
-        Wait::Cancel(limit) => timeout(Duration::from_micros(limit), lock.acquire())
-            .await
-            .map_err(|_| Outcome::Cancelled)?,
+        Wait::Cancel(limit) => {
+            timeout(Duration::from_micros(limit), lock.acquire()).await.map_err(|_| None)?
+        }
     };
-    result.map_err(|error| Outcome::Failed(error.kind()))
+    result.map_err(Some)
 }
 
 /// Checks that an exclusive guard has its own caller's settings and tokens, whichever call began

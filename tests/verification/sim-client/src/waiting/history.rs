@@ -45,6 +45,8 @@ pub(super) struct CallRecord {
     pub(super) was_told_failure: bool,
     /// Whether it was cancelled, and could then report what had blocked it.
     pub(super) was_explained: bool,
+    /// The holder's token, if the call failed as busy and its error has one.
+    pub(super) named_holder: Option<Token>,
 }
 
 /// How a call's wait has ended, or `Waiting` if it has not.
@@ -111,6 +113,7 @@ impl History {
             was_told_busy: false,
             was_told_failure: false,
             was_explained: false,
+            named_holder: None,
         });
         id
     }

@@ -1,7 +1,7 @@
 //! The `Store` that a simulated process connects to. It behaves like the adapter of the scenario's
 //! kind of store, and sends its requests over the simulated network.
 
-use std::{sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use tenure::{
@@ -17,12 +17,13 @@ use tenure_store::{
 };
 use tenure_support::{
     reservations::{self, Reservable},
+    session_wait::{SessionWait, before_timeout},
     timeouts::before_sending,
 };
 use tokio::time::{Instant, sleep_until};
 
 use super::{
-    blocking,
+    blocking::{self, Requests},
     network::Network,
     scenario::{CALM, Fault, StoreKind},
     world::{NAME, RunClock, State, Topic, World},
@@ -68,29 +69,24 @@ impl Link {
         self.world.scenario.store
     }
 
-    /// Runs `request` in a task, so that what was sent arrives even if the result is dropped.
+    /// Sends `request`. A fault may delay its reply until `time_left` has passed.
     fn send<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
         &self,
         time_left: Option<Duration>,
         request: impl FnOnce(Network) -> F,
     ) -> BoxFuture<'static, T> {
-        let world = Arc::clone(&self.world);
-        let awaited = Arc::new(());
         let delayed_until = match time_left.map(|left| Instant::now() + left) {
             Some(timeout) if self.draw_late_reply() => Some(timeout),
             Some(_) | None => None,
         };
-        let request =
-            request(Network { world, process: self.process, awaited: Arc::downgrade(&awaited) });
+        let request = Network::send(&self.world, self.process, request);
 
         Box::pin(async move {
-            // `awaited` lives as long as this future, so the request can tell when it is dropped.
-            let _awaited = awaited;
-            let result = tokio::spawn(request).await;
+            let result = request.await;
             if let Some(timeout) = delayed_until {
                 sleep_until(timeout).await;
             }
-            result.expect("a request that does not panic")
+            result
         })
     }
 
@@ -122,6 +118,15 @@ impl Link {
         let waiters = &self.world.waiters[self.process];
         let topic = Topic::Exclusive(call.lock.to_string());
         reservations::execute(self, waiters, &topic, call, seniority).await
+    }
+
+    /// Answers an acquire that blocks. With progress to report, it runs the real adapter's wait.
+    async fn wait_for_lock(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let requests = Requests::new(&self.world, self.process, &call);
+        match call.notices.wait_progress() {
+            Some(progress) => SessionWait::new(&requests, &call, progress).run(ready(())).await,
+            None => requests.wait_at_store(call.time_left.map(before_timeout)).await,
+        }
     }
 
     /// Answers `call` in the given mode, as this run's kind of store would.
@@ -162,8 +167,7 @@ impl Link {
             waiters.remove(&topic, nonce);
             Reply::Released
         } else if let RequestKind::Acquire { block: true, .. } = request {
-            self.send(time_left, |network| blocking::acquire(network, name, request, time_left))
-                .await?
+            self.wait_for_lock(call).await?
         } else if let RequestKind::Disconnect { nonce } = request {
             blocking::disconnect(&self.world, name, nonce, call.notices.grace());
             Reply::Released
@@ -247,7 +251,9 @@ impl Store for Link {
             StoreKind::Queue | StoreKind::Etcd => Waiting::Queue,
             StoreKind::Blocking => Waiting::Block,
         };
-        Profile::new(waiting, Duration::ZERO)
+        let mut profile = Profile::new(waiting, Duration::ZERO);
+        profile.reports_wait_progress = self.world.scenario.blocking.reports_progress;
+        profile
     }
 
     fn guarantees(&self) -> &Guarantees {
@@ -263,8 +269,7 @@ impl Store for Link {
             RequestKind::Release { .. } => "release",
             RequestKind::Renew { .. } | _ => "other",
         };
-        *self.world.state().history.requests.entry(kind).or_default() +=
-            u64::from(lock.as_bytes() == NAME.as_bytes());
+        self.world.count_request(&lock.to_string(), kind);
 
         Box::pin(async move {
             let answer = self.answer_with_reservations(call).await;
@@ -276,6 +281,7 @@ impl Store for Link {
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
         let name = lock.to_string();
+        self.world.count_request(&name, "read");
         self.round_trip(None, move |State { servers, report, .. }| {
             let token = servers.entries(&name, report.now).first().map(|it| it.token);
             match token {

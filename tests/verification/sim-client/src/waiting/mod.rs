@@ -17,12 +17,14 @@ pub(crate) mod overload_table;
 mod run;
 mod scenario;
 mod staged;
+mod staged_blocking;
 mod world;
 
 use self::scenario::{Scenario, Workload};
 use crate::report::Report;
 
-/// Runs one seed. Seed `n` also runs the scripted case `n` of the module `staged`, if there is one.
+/// Runs one seed. Seed `n` also runs the scripted case `n` of the modules `staged` and
+/// `staged_blocking`, if there is one.
 pub(crate) fn run(seed: u64, trace: bool) -> Report {
     let scenario = Scenario::new(seed);
     let (history, mut report) = run::run(&scenario, trace);
@@ -31,7 +33,8 @@ pub(crate) fn run(seed: u64, trace: bool) -> Report {
         overload::check(&scenario, &history, &mut report);
     }
 
-    if let Some(case) = usize::try_from(seed).ok().and_then(|seed| staged::CASES.get(seed)) {
+    let mut cases = staged::CASES.iter().chain(staged_blocking::CASES);
+    if let Some(case) = usize::try_from(seed).ok().and_then(|seed| cases.nth(seed)) {
         case(&mut report);
     }
     report

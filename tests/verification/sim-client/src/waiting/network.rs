@@ -28,6 +28,23 @@ pub(super) struct Network {
 }
 
 impl Network {
+    /// Runs `request` in a task, so that what was sent arrives even if the result is dropped.
+    pub(super) fn send<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        world: &Arc<World>,
+        process: usize,
+        request: impl FnOnce(Self) -> F,
+    ) -> BoxFuture<'static, T> {
+        let awaited = Arc::new(());
+        let world = Arc::clone(world);
+        let request = request(Self { world, process, awaited: Arc::downgrade(&awaited) });
+
+        Box::pin(async move {
+            // `awaited` lives as long as this future, so the request can tell when it is dropped.
+            let _awaited = awaited;
+            tokio::spawn(request).await.expect("a request that does not panic")
+        })
+    }
+
     /// Carries a request to the store, which runs `execute`, and carries the result back.
     pub(super) async fn round_trip<T>(
         &self,

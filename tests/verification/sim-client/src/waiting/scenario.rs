@@ -26,6 +26,8 @@ pub(super) struct Scenario {
     pub(super) round_trip: Micros,
     /// Each process's longest round trip, if they differ. Its shortest is a tenth less.
     pub(super) round_trips: Vec<Micros>,
+    /// How the adapter of a blocking store waits.
+    pub(super) blocking: BlockingAdapter,
     /// The semaphore's limit.
     pub(super) limit: u32,
     pub(super) fault: Fault,
@@ -41,6 +43,25 @@ pub(super) struct Scenario {
     pub(super) arrivals_end: Micros,
     /// When every call must have ended. An overload is cut off then.
     pub(super) end: Micros,
+}
+
+/// The variants of a blocking store's adapter, and of its callers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BlockingAdapter {
+    /// Whether it reports the progress of a wait, like PostgreSQL's. Otherwise it only blocks.
+    pub(super) reports_progress: bool,
+    /// Whether the callers have an `on_contended` callback, for which it reads the holder.
+    pub(super) has_callbacks: bool,
+    /// How long it takes to open a session.
+    pub(super) connect_time: Micros,
+}
+
+impl BlockingAdapter {
+    /// The seed's last digit selects the workload, so the other digits select the variant.
+    const fn of(seed: u64) -> Self {
+        let variant = seed / 10 % 3;
+        Self { has_callbacks: variant != 1, reports_progress: variant != 2, connect_time: 0 }
+    }
 }
 
 /// The pattern of callers in a run. The seed's last digit selects it.
@@ -242,6 +263,7 @@ impl Scenario {
             store,
             round_trip,
             round_trips: Vec::new(),
+            blocking: BlockingAdapter::of(seed),
             limit: 2,
             fault: Fault::None,
             processes: 1,
@@ -252,6 +274,11 @@ impl Scenario {
             arrivals_end: end,
             end,
         }
+    }
+
+    /// Returns whether the callers have an `on_contended` callback.
+    pub(super) fn has_callbacks(&self) -> bool {
+        self.store != StoreKind::Blocking || self.blocking.has_callbacks
     }
 
     pub(super) fn round_trip_of(&self, process: usize) -> Micros {

@@ -56,9 +56,9 @@ pub(super) const CASES: &[fn(&mut Report)] = &[
 ];
 
 /// A round trip that is too short to vary.
-const NEAR: Micros = 2 * MILLIS;
+pub(super) const NEAR: Micros = 2 * MILLIS;
 /// A round trip to a distant store.
-const FAR: Micros = 100 * MILLIS;
+pub(super) const FAR: Micros = 100 * MILLIS;
 
 /// The process must pause even if a check is in flight at the release. Each hold lasts 1 ms longer
 /// than the poll pause, so the release may reach the store before the check.
@@ -224,7 +224,7 @@ fn blocked_waiters_learn_of_the_end_of_an_outage(report: &mut Report) {
 }
 
 fn blocked_waiter_is_told_of_the_holder(report: &mut Report) {
-    let callers = [rival(0, 100), local(10, 1)];
+    let callers = [rival(0, 200), local(10, 1)];
     let history = stage(Blocking, NEAR, Fault::None, &callers, report);
 
     let call = &history.calls[1];
@@ -355,12 +355,12 @@ fn beside_a_dead_waiter(callers: &[Caller], report: &mut Report) -> Vec<Option<u
 }
 
 /// Returns a caller of the process under test.
-const fn local(at_ms: u64, hold_ms: u64) -> Caller {
+pub(super) const fn local(at_ms: u64, hold_ms: u64) -> Caller {
     Caller { at: at_ms * MILLIS, hold: hold_ms * MILLIS, ..Caller::PLAIN }
 }
 
 /// Returns a caller of another process.
-const fn rival(at_ms: u64, hold_ms: u64) -> Caller {
+pub(super) const fn rival(at_ms: u64, hold_ms: u64) -> Caller {
     Caller { process: 1, ..local(at_ms, hold_ms) }
 }
 

@@ -62,6 +62,8 @@ pub(super) struct State {
     pub(super) etcd_watches: Vec<(Vec<u8>, oneshot::Sender<()>)>,
     /// The acquires that may block, and have no reply yet.
     pub(super) blocked: HashSet<Nonce>,
+    /// How many sessions of each process are open and do not block.
+    pub(super) idle_sessions: Vec<usize>,
     /// The lock and nonce of each session of the first process, which a fault may close.
     pub(super) first_sessions: Vec<(String, Nonce)>,
     pub(super) random: Random,
@@ -90,6 +92,7 @@ impl World {
             servers: Servers::default(),
             etcd_watches: Vec::new(),
             blocked: HashSet::new(),
+            idle_sessions: vec![1; scenario.processes],
             first_sessions: Vec::new(),
             random,
             history,
@@ -126,6 +129,11 @@ impl World {
 
     pub(super) fn note(&self, line: fmt::Arguments<'_>) {
         self.state().report.note(line);
+    }
+
+    /// Counts a request of this `kind`, if it is for the lock itself.
+    pub(super) fn count_request(&self, name: &str, kind: &'static str) {
+        *self.state().history.requests.entry(kind).or_default() += u64::from(name == NAME);
     }
 
     /// Runs one atomic step of the store, records its new state, and sends the wake-ups.

@@ -56,6 +56,7 @@ fn check_busy(scenario: &Scenario, history: &History, call: &CallRecord, report:
     // round trips, without a fault or a queue in the store. In other cases, the store may have
     // refused only another caller's request.
     let must_be_told = call.caller.mode.is_exclusive()
+        && scenario.has_callbacks()
         && !scenario.store.has_queue()
         && scenario.fault == Fault::None
         && call.ended > call.caller.at + 4 * scenario.round_trip;

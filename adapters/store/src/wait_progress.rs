@@ -1,0 +1,133 @@
+//! Lets a store whose acquire blocks tell its driver how the wait is going, before it replies.
+
+use std::{
+    mem,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use tenure_core::Token;
+
+/// What the caller of a blocking acquire must be able to learn about the lock's holder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_structs, reason = "drivers build it")]
+pub struct WaitNeeds {
+    /// How soon the caller may give up, and must then know whether the lock was held (L16). It is
+    /// `None` if the caller never does, or already knows.
+    pub proof_within: Option<Duration>,
+    /// The caller's timeout, at which its error names the holder.
+    pub timeout: Option<Duration>,
+    /// When the caller uses the holder's token.
+    pub holder: HolderUse,
+}
+
+/// When the caller of a blocking acquire uses the holder's token.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "a store must serve every use")]
+pub enum HolderUse {
+    /// Only in the error of a wait that times out.
+    #[default]
+    AtTimeout,
+    /// To explain a cancellation, which may come at any time.
+    AtCancellation,
+    /// In a callback, as soon as it hears of a holder.
+    AtRefusal,
+}
+
+/// The progress of one wait, over all of its blocking requests.
+///
+/// The store writes it while the request's future is polled, and the driver reads it afterwards, so
+/// nobody needs to be woken.
+#[derive(Debug, Default)]
+pub struct WaitProgress {
+    needs: WaitNeeds,
+    state: Mutex<State>,
+}
+
+/// What has happened since the driver last asked.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct WaitNews {
+    /// The request has had no reply for so long that it probably waits. This proves nothing.
+    pub is_stalled: bool,
+    /// The lock was held at some time after the request began.
+    pub was_held: bool,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    news: WaitNews,
+    /// Whether the current request has met a holder.
+    has_met_holder: bool,
+    has_read_holder: bool,
+    holder: Option<Token>,
+}
+
+impl WaitProgress {
+    /// Begins a wait.
+    #[must_use]
+    pub fn new(needs: WaitNeeds) -> Self {
+        Self { needs, state: Mutex::default() }
+    }
+
+    /// Returns what the caller needs.
+    #[must_use]
+    pub const fn needs(&self) -> WaitNeeds {
+        self.needs
+    }
+
+    /// Begins a request, for which earlier refusals prove nothing.
+    pub fn begin_request(&self) {
+        self.state().has_met_holder = false;
+    }
+
+    /// Records that the request probably waits.
+    pub fn stalled(&self) {
+        self.state().news.is_stalled = true;
+    }
+
+    /// Records a refusal that names no holder. Only a request's first one is news.
+    pub fn refused(&self) {
+        let state = &mut *self.state();
+        if !state.has_met_holder {
+            state.has_met_holder = true;
+            state.news.was_held = true;
+        }
+    }
+
+    /// Records that the lock is held, with the holder's token if it has one.
+    pub fn held_by(&self, holder: Option<Token>) {
+        let state = &mut *self.state();
+        state.has_met_holder = true;
+        state.has_read_holder = true;
+        state.holder = holder;
+        state.news.was_held = true;
+    }
+
+    /// Returns whether the current request has met a holder.
+    #[must_use]
+    pub fn has_met_holder(&self) -> bool {
+        self.state().has_met_holder
+    }
+
+    /// Returns whether [`held_by`](Self::held_by) was called.
+    #[must_use]
+    pub fn has_read_holder(&self) -> bool {
+        self.state().has_read_holder
+    }
+
+    /// Returns the token of the holder that was read last.
+    #[must_use]
+    pub fn holder(&self) -> Option<Token> {
+        self.state().holder
+    }
+
+    /// Returns the news, and clears it.
+    pub fn take_news(&self) -> WaitNews {
+        mem::take(&mut self.state().news)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
