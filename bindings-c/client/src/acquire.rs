@@ -182,15 +182,23 @@ impl Attempt {
         let reached = Arc::clone(&self.reached);
         let own_name = name.to_vec();
         let mark_reached = move || locked(&reached).clone_from(&own_name);
-        let on_contended = mark_reached.clone();
-        let builder = settings.builder(name).on_contended(move |_| on_contended());
+        let mut builder = settings.builder(name);
+
+        // Only a cancelled wait is explained, and finding its obstacle early can cost a request.
+        let is_cancellable = settings.options.canceller.id != 0;
+        if is_cancellable {
+            let on_contended = mark_reached.clone();
+            builder = builder.on_contended(move |_| on_contended());
+        }
         let builder = builder.on_failure(move |error| {
             mark_reached();
             failure.record(error);
         });
         let lock = builder.build()?;
 
-        self.obstacles.insert(name.to_vec(), Box::new(lock.as_async().track_obstacle()));
+        if is_cancellable {
+            self.obstacles.insert(name.to_vec(), Box::new(lock.as_async().track_obstacle()));
+        }
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
         Ok(lock)
