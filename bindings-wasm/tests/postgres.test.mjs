@@ -129,7 +129,8 @@ describe("PostgreSQL", { concurrency: true }, () => {
     const own = pool(t, url, { max: 1, types, application_name: "small" });
     const lease = await new LockManager(postgres(own, quiet)).acquire("small");
     const next = take(own, "small");
-    const listener = "FROM pg_stat_activity WHERE application_name = 'small' AND query LIKE 'LISTEN%'";
+    const listener = `FROM pg_stat_activity JOIN pg_locks USING (pid)
+      WHERE application_name = 'small' AND locktype = 'advisory' AND mode = 'ShareLock'`;
     await until(async () => (await own.query(`SELECT pg_terminate_backend(pid) ${listener}`)).rowCount === 1);
     await lease.release();
     assert.equal(await next, 2n);
