@@ -94,3 +94,10 @@ fn the_waits_of_a_caller_that_can_cancel_begin_short_and_grow() {
     let limited = Request { timeout: Some(Duration::from_secs(9)), ..request };
     assert_waits(limited, Duration::from_secs(8), "least(1000,");
 }
+
+#[test]
+fn the_longest_slice_is_three_seconds_more_than_the_deadlock_timeout() {
+    let limit = "least(30000, CAST(1000 * extract(epoch FROM CAST(current_setting(\
+                 'deadlock_timeout') AS interval)) AS bigint) + 3000)";
+    assert_waits(Request { is_cancellable: true, ..REQUEST }, Duration::from_secs(60), limit);
+}

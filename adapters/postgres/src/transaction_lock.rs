@@ -42,7 +42,7 @@ use crate::errors::statement_failed;
 /// # Cancel safety
 ///
 /// If the future is dropped, the transaction stays usable, and may still get the lock. Its next
-/// statement is delayed by at most the server's `deadlock_timeout` and 250 ms.
+/// statement is delayed by at most the server's `deadlock_timeout` and 3 s.
 pub async fn lock_transaction(
     transaction: &Transaction<'_>,
     key: impl Into<TransactionKey>,

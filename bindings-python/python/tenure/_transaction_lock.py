@@ -53,8 +53,8 @@ async def lock_transaction_async(
     """Like `lock_transaction`, for asyncio. It reloads a session's objects.
 
     A cancellation leaves the transaction usable, which may still have got the lock. It takes effect
-    when the current statement ends: within the server's `deadlock_timeout` and 250 ms. After 5 s
-    the statement is cancelled, which aborts the transaction.
+    when the current statement ends: within the server's `deadlock_timeout` and 3 s. After 5 s the
+    statement is cancelled, which aborts the transaction.
     """
     request = _request(key, blocking, timeout, is_cancellable=True)
     client = client_of(database)

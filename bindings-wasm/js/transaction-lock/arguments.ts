@@ -17,7 +17,7 @@ export interface TransactionLockOptions {
   ifAvailable?: boolean | undefined;
   /**
    * Cancels the wait. The call rejects when its current statement has ended: within the server's `deadlock_timeout` and
-   * 250 ms. It has no effect once the lock is granted.
+   * 3 s. It has no effect once the lock is granted.
    */
   signal?: AbortSignal | undefined;
 }

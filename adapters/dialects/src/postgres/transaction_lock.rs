@@ -16,9 +16,10 @@ use crate::sql::{self, NAME_MAX};
 /// The shortest wait of a caller that can cancel. Later ones last half of the time so far.
 const MIN_SLICE: Duration = Duration::from_millis(100);
 
-/// The server looks for a deadlock only once a wait has lasted for its `deadlock_timeout`. So the
-/// longest wait of a caller that can cancel is this many milliseconds longer.
-const DEADLOCK_MARGIN_MS: u32 = 250;
+/// The longest wait of a caller that can cancel is the server's `deadlock_timeout` and this many
+/// milliseconds. The server looks for a deadlock only after that timeout, and a wait that ends
+/// before its turn in the queue never gets the lock.
+const SLICE_MARGIN_MS: u32 = 3_000;
 
 /// The highest `lock_timeout`.
 const MAX_WAIT_MS: u32 = i32::MAX.unsigned_abs();
@@ -238,7 +239,7 @@ impl fmt::Display for Wait {
 
         let millis = self.millis;
         if self.is_slice {
-            write!(f, "least({millis}, CAST({DEADLOCK_MS} AS bigint) + {DEADLOCK_MARGIN_MS})")
+            write!(f, "least({millis}, CAST({DEADLOCK_MS} AS bigint) + {SLICE_MARGIN_MS})")
         } else {
             write!(f, "{millis}")
         }
