@@ -114,6 +114,49 @@ async def test_a_cancellation_leaves_the_transaction_usable(client, name):
     assert client.database.total(name) == 1
 
 
+@case(CANCELLABLE)
+async def test_concurrent_calls_on_one_transaction_run_in_order(client, name):
+    granted = []
+
+    async def lock_and_note(db, key):
+        await lock(client, db, key)
+        granted.append(key)
+
+    keys = [name, f"{name}-2", f"{name}-free"]
+    with holding(client.database, name) as holder:
+        tenure.lock_transaction(holder, keys[1])
+        async with transaction(client) as db:
+            await client.sql(db, OWN_TIMEOUTS)
+            calls = [lock_and_note(db, key) for key in keys]
+            await asyncio.gather(*calls, commit_for_waiter(client, holder))
+            assert granted == keys
+            assert await client.sql(db, TIMEOUTS) == "50ms 1s"
+
+
+@case(CANCELLABLE)
+async def test_a_call_behind_a_waiting_one_can_give_up(client, name):
+    with holding(client.database, name) as holder:
+        async with transaction(client) as db:
+            await asyncio.gather(*(lock(client, db, key, blocking=False) for key in (1, 2, 3)))
+
+            options = [{"blocking": False}, {"timeout": 0.05}, {}, {}]
+            first = asyncio.create_task(lock(client, db, name))
+            tried, timed, cancelled, last = (
+                asyncio.create_task(lock(client, db, 4, **it)) for it in options
+            )
+            try:
+                for call in tried, timed:
+                    with pytest.raises(tenure.Busy, match="an earlier call"):
+                        await call
+                cancelled.cancel()
+                await asyncio.wait([cancelled])
+                assert cancelled.cancelled()
+                assert not last.done()
+            finally:
+                holder.commit()
+                await asyncio.gather(first, last)
+
+
 @case(BOTH_KINDS)
 async def test_a_deadlock_gives_one_side_the_error_of_its_client(client, name):
     holders = []

@@ -5,6 +5,7 @@ import subprocess
 
 import django.db
 import psycopg
+import pymysql
 import pytest
 from django.db.transaction import atomic
 from psycopg.rows import dict_row
@@ -102,9 +103,33 @@ def test_an_invalid_key_or_wait_is_refused_before_anything_is_sent(connection):
     assert connection.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
 
 
-def test_another_kind_of_connection_is_refused_by_name():
-    with pytest.raises(TypeError, match=r"not sqlite3\.Connection"):
-        tenure.lock_transaction(sqlite3.connect(":memory:"), 7)
+def test_a_key_of_three_numbers_is_refused_for_its_length(connection):
+    with pytest.raises(TypeError, match="its length is 3"):
+        tenure.lock_transaction(connection, (1, 2, 3))
+
+
+def test_blocking_is_checked_as_in_acquire(connection, name):
+    for blocking in 5, "no":
+        with pytest.raises(TypeError, match="blocking must be a bool"):
+            tenure.lock_transaction(connection, name, blocking=blocking)
+    tenure.lock_transaction(connection, name, blocking=None, timeout=1)
+
+
+def test_an_unknown_client_is_refused_by_name():
+    with pytest.raises(TypeError, match=r"not builtins\.object"):
+        tenure.lock_transaction(object(), 7)
+
+
+def test_the_driver_of_another_database_is_refused_by_name():
+    # It stands in for mysqlclient, which needs a C library.
+    mysqlclient = type("Connection", (), {"__module__": "MySQLdb.connections"})
+    for name, driver in [
+        ("sqlite", sqlite3.connect(":memory:")),
+        ("mysql", pymysql.Connection(defer_connect=True)),
+        ("mysql", mysqlclient()),
+    ]:
+        with pytest.raises(tenure.Unsupported, match=f"needs PostgreSQL, not {name}$"):
+            tenure.lock_transaction(driver, 7)
 
 
 def test_a_standby_is_refused(connection):

@@ -14,6 +14,7 @@ from sqlalchemy.ext.asyncio import (
     AsyncSession,
     async_scoped_session,
     async_sessionmaker,
+    close_all_sessions,
     create_async_engine,
 )
 
@@ -84,6 +85,36 @@ def test_the_objects_of_an_asynchronous_session_are_reloaded(bank, async_engine,
     assert balance(bank) == 15
 
 
+def test_the_objects_of_another_bind_are_reloaded_too(bank, async_engine):
+    other = create_async_engine(async_engine.url, poolclass=sqlalchemy.NullPool)
+
+    async def deposit():
+        async with AsyncSession(async_engine, binds={Account: other}) as session:
+            account = await session.get(Account, 7)
+            bank.sql("UPDATE accounts SET balance = 5")
+
+            await tenure.lock_transaction_async(session, "account:7")
+            account.balance += 10
+            await session.commit()
+
+    asyncio.run(deposit())
+    assert balance(bank) == 15
+
+
+def test_a_scoped_session_is_that_of_the_calling_task(bank, async_engine):
+    async def lock_in_another_task():
+        session = async_scoped_session(async_sessionmaker(async_engine), asyncio.current_task)
+        try:
+            await asyncio.create_task(tenure.lock_transaction_async(session, "account:7"))
+            assert not is_free(bank)
+            await session.commit()
+            assert is_free(bank)
+        finally:
+            await close_all_sessions()
+
+    asyncio.run(lock_in_another_task())
+
+
 @pytest.mark.parametrize("change", ["add", "update", "delete"])
 def test_pending_changes_are_refused_and_not_flushed(bank, engine, change):
     with orm.Session(engine) as session:
@@ -95,7 +126,7 @@ def test_pending_changes_are_refused_and_not_flushed(bank, engine, change):
         else:
             session.delete(account)
 
-        with pytest.raises(RuntimeError, match="pending changes"):
+        with pytest.raises(RuntimeError, match=r"pending changes.* take all of them first"):
             tenure.lock_transaction(session, "account:7")
         assert session.new or session.dirty or session.deleted
         assert is_free(bank)

@@ -64,10 +64,7 @@ class Settings:
 
     def wait_limit(self, blocking: bool | None, timeout: Duration | None) -> float | None:
         """Return the limit for an acquire with these arguments."""
-        if blocking is not None and (not isinstance(blocking, int) or blocking not in (0, 1)):
-            raise TypeError(
-                f"blocking must be a bool, not {blocking!r}; for a limit, pass timeout="
-            )
+        check_blocking(blocking)
         if timeout is None and blocking is None:
             return self.timeout
         if timeout is None and blocking:
@@ -86,6 +83,12 @@ def seconds(argument: str, value: Duration | None) -> float | None:
     if not value >= 0:
         raise InvalidArgument(f"{argument} must be zero or more seconds, not {value}")
     return float(value)
+
+
+def check_blocking(blocking: bool | None) -> None:
+    """Refuse what may be meant as a timeout. `None` stands for the default."""
+    if blocking is not None and (not isinstance(blocking, int) or blocking not in (0, 1)):
+        raise TypeError(f"blocking must be a bool, not {blocking!r}; for a limit, pass timeout=")
 
 
 def wait_limit(blocking: bool, timeout: Duration | None) -> float | None:

@@ -5,17 +5,25 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from typing import Optional, Union
+from collections.abc import Callable, Coroutine
+from typing import Any, Optional, Union
 
 from . import _native
-from ._arguments import Duration, Name, encode, wait_limit
+from ._arguments import Duration, Name, check_blocking, encode, wait_limit
+from ._errors import Busy
 from ._fenced.database import complete, is_in_transaction
-from ._joined import Client, client_of
+from ._joined import Client, client_of, resolve
+from ._joined.turns import turn_on
 
 Key = Union[Name, int, tuple[int, int]]
 
 # How long a cancelled call waits for the server before it cancels its statement, in seconds.
 _CANCEL_GRACE = 5
+
+_BEHIND_WAIT = (
+    "an earlier call on this transaction is still waiting for its lock: wait longer, or try again "
+    "later"
+)
 
 
 def lock_transaction(
@@ -26,6 +34,9 @@ def lock_transaction(
     `database` is `django.db.connection`, a session or connection of SQLAlchemy, or a connection of
     psycopg 3. It needs no store and no tables. Read the data after this call, which expires a
     session's objects. A rollback to an earlier savepoint releases the lock.
+
+    If you have a session, pass it. With `session.connection()`, its objects are not expired, and
+    its pending changes are not refused.
 
     key: a name, which is the same lock as on `postgres+advisory://`; or one of PostgreSQL's own
         keys, which are a signed 64-bit `int` and a pair of signed 32-bit ones.
@@ -40,23 +51,31 @@ def lock_transaction(
     autocommit, REPEATABLE READ, SERIALIZABLE and a session's pending changes (`RuntimeError`); a
     standby (`UnsafeSettings`); and another database (`Unsupported`).
     """
-    request = _request(key, blocking, timeout, is_cancellable=False)
-    client = client_of(database)
+    request = _request(key, _limit(blocking, timeout), is_cancellable=False)
+    client = client_of(resolve(database))
     if client.is_async:
         raise TypeError("this client is asynchronous: await lock_transaction_async")
-    complete(_Call(client, request).run())
+    complete(_Call(client, request).run(before_wait=lambda: None))
 
 
-async def lock_transaction_async(
+def lock_transaction_async(
     database: object, key: Key, *, blocking: bool = True, timeout: Optional[Duration] = None
-) -> None:
-    """Like `lock_transaction`, for asyncio. It reloads a session's objects.
+) -> Coroutine[Any, Any, None]:
+    """Like `lock_transaction`, for asyncio: await it. It reloads a session's objects.
 
-    A cancellation leaves the transaction usable, which may still have got the lock. It takes effect
-    when the current statement ends: within the server's `deadlock_timeout` and 3 s. After 5 s the
-    statement is cancelled, which aborts the transaction.
+    A cancellation takes effect when the current statement ends: within the server's
+    `deadlock_timeout` and 3 s. The transaction may still have got the lock. It stays usable, unless
+    the statement lasts for 5 s more: that is then cancelled, which aborts the transaction.
+
+    Concurrent calls on one client run one after another, in order.
     """
-    request = _request(key, blocking, timeout, is_cancellable=True)
+    # The coroutine may run in another task, for which a scoped session has another session.
+    return _lock_async(resolve(database), key, blocking, timeout)
+
+
+async def _lock_async(database: object, key: Key, blocking: bool, timeout: Duration | None) -> None:
+    limit = _limit(blocking, timeout)
+    request = _request(key, limit, is_cancellable=True)
     client = client_of(database)
     if not client.is_async:
         raise TypeError(
@@ -64,15 +83,19 @@ async def lock_transaction_async(
             "Django's sync_to_async"
         )
 
-    # Cancelling a statement would abort the transaction, so the statements get a task of their own.
     call = _Call(client, request)
-    task = asyncio.ensure_future(call.run())
-    try:
-        await asyncio.wait([task])
-    except asyncio.CancelledError:
-        call.is_cancelled = True
-        await _wait_until_ended(task)
-        raise
+    with turn_on(database) as turn:
+        if not await turn.wait(limit):
+            raise Busy(f"lock {key!r}: {_BEHIND_WAIT}")
+
+        # Cancelling a statement would abort the transaction, so they get a task of their own.
+        task = asyncio.ensure_future(call.run(before_wait=turn.report_blocked))
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            call.is_cancelled = True
+            await _wait_until_ended(task)
+            raise
     task.result()
 
 
@@ -82,22 +105,26 @@ class _Call:
     def __init__(self, client: Client, request: _native.TransactionLock) -> None:
         self._client = client
         self._request = request
+        self._started = time.monotonic()
         self.is_cancelled = False
 
-    async def run(self) -> None:
-        started = time.monotonic()
+    async def run(self, before_wait: Callable[[], None]) -> None:
+        self._client.refuse_earlier_work()
         statements = self._request.first()
         is_first = True
 
         while statements:
             if self.is_cancelled:
                 return
+            if len(statements) > 1:  # A try is one statement.
+                before_wait()
             for statement in statements:
                 row = await self._client.execute(statement)
 
             cell = _text(row[0]) if row else ""
             is_open = is_in_transaction(self._client.driver_connection())
-            statements = self._request.next(cell, is_first, is_open, time.monotonic() - started)
+            elapsed = time.monotonic() - self._started
+            statements = self._request.next(cell, is_first, is_open, elapsed)
             is_first = False
 
         await self._client.forget_reads()
@@ -108,14 +135,19 @@ def _text(cell: object) -> str:
     return cell.decode() if isinstance(cell, bytes) else str(cell)
 
 
-def _request(
-    key: Key, blocking: bool, timeout: Duration | None, *, is_cancellable: bool
-) -> _native.TransactionLock:
-    limit = wait_limit(blocking, timeout)
+def _limit(blocking: bool | None, timeout: Duration | None) -> float | None:
+    check_blocking(blocking)
+    return wait_limit(blocking is None or blocking, timeout)
+
+
+def _request(key: Key, limit: float | None, *, is_cancellable: bool) -> _native.TransactionLock:
     if isinstance(key, (str, bytes)):
         return _native.TransactionLock(encode("key", key), [], limit, is_cancellable)
 
-    numbers = list(key) if isinstance(key, (tuple, list)) and len(key) == 2 else [key]
+    if isinstance(key, (tuple, list)) and len(key) != 2:
+        raise TypeError(f"key must be a pair of ints, but its length is {len(key)}")
+
+    numbers = list(key) if isinstance(key, (tuple, list)) else [key]
     return _native.TransactionLock(None, [_integer(it) for it in numbers], limit, is_cancellable)
 
 

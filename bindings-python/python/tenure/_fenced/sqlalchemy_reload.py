@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import functools
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from sqlalchemy import inspect, tuple_
@@ -21,6 +20,8 @@ _NEVER_LOADED = ("dynamic", "write_only")
 
 _QUERY_EXPRESSION = ("query_expression", True)
 
+_CanQuery = Callable[[Mapper[Any]], bool]
+
 
 class LoadedObjects:
     """What a session has loaded. Create it before the first transaction, which may expire that."""
@@ -28,11 +29,15 @@ class LoadedObjects:
     def __init__(self, session: Session) -> None:
         self._objects = _objects_of(session)
 
-    def reload(self, session: Session) -> None:
+    def reload(self, session: Session, *, on_every_bind: bool = False) -> None:
         """Load the columns by class, and the rest by class and by the options that loaded it."""
+
+        def can_query(mapper: Mapper[Any]) -> bool:
+            return on_every_bind or _is_fenced(session, mapper)
+
         # The session's hooks may have loaded more since.
         known = {state: self._objects.get(state, it) for state, it in _objects_of(session).items()}
-        objects = [each for each in known.values() if _is_fenced(session, each.state.mapper)]
+        objects = [each for each in known.values() if can_query(each.state.mapper)]
         deferred = {column for each in objects for column in _deferred_columns(each)}
 
         for each in objects:
@@ -40,8 +45,8 @@ class LoadedObjects:
         _load_columns(session, objects, deferred)
 
         uncertain = []
-        for group in _groups(session, [each for each in objects if not each.state.expired]):
-            uncertain += _load_group(session, group)
+        for group in _groups([each for each in objects if not each.state.expired], can_query):
+            uncertain += _load_group(session, group, can_query)
 
         arrivals = [each for state, each in _objects_of(session).items() if state not in known]
         _load_columns(session, [it for it in arrivals if _lacks_columns(it, deferred)], deferred)
@@ -124,8 +129,7 @@ def _optional_keys(loaded: _Loaded) -> list[str]:
     return [*loaded.targets, *(it.key for it in columns if _QUERY_EXPRESSION in it.strategy_key)]
 
 
-def _groups(session: Session, objects: Iterable[_Loaded]) -> Iterable[_Group]:
-    can_query = functools.partial(_is_fenced, session)
+def _groups(objects: Iterable[_Loaded], can_query: _CanQuery) -> Iterable[_Group]:
     groups: dict[Hashable, _Group] = {}
     for each in objects:
         if _optional_keys(each):
@@ -135,7 +139,7 @@ def _groups(session: Session, objects: Iterable[_Loaded]) -> Iterable[_Group]:
     return groups.values()
 
 
-def _load_group(session: Session, group: _Group) -> list[tuple[_Loaded, str]]:
+def _load_group(session: Session, group: _Group, can_query: _CanQuery) -> list[tuple[_Loaded, str]]:
     """Load relationships and expressions. Return the relationships that may have lost a filter."""
     mapper, options, members = group
     # The query of another group may have loaded them, with its own options.
@@ -152,7 +156,7 @@ def _load_group(session: Session, group: _Group) -> list[tuple[_Loaded, str]]:
     for relationship in mapper.relationships:
         key = relationship.key
         missing = [each for each in members if key in each.targets and key not in each.state.dict]
-        if missing and _is_fenced(session, relationship.mapper):
+        if missing and can_query(relationship.mapper):
             _load(query.options(joinedload(getattr(mapper.class_, key))), missing)
     return uncertain
 

@@ -22,6 +22,9 @@ class Client(ABC):
     def driver_connection(self) -> object:
         """Return the driver's own connection, on which the last statement ran."""
 
+    def refuse_earlier_work(self) -> None:  # noqa: B027
+        """Raise if the client would write what was decided on without the lock."""
+
     async def forget_reads(self) -> None:  # noqa: B027
         """Discard what the client has cached, because the last holder may have changed it."""
 

@@ -16,7 +16,7 @@ from .client import Client, pool_error, require_postgres
 
 _PENDING_CHANGES = (
     "the session has pending changes, which were decided on without the lock: take the lock "
-    "first, and then read and change the objects"
+    "first, and then read and change the objects; with several locks, take all of them first"
 )
 _NO_BIND = (
     "the session has no default engine, so it is not known which database to lock: create it with "
@@ -24,14 +24,17 @@ _NO_BIND = (
 )
 
 
+def current_session(client: Any) -> object:  # noqa: ANN401 - see `SqlAlchemy`
+    """Return the session that a scoped session stands for here, or else `client`."""
+    return client() if class_names(client, "sqlalchemy") & REGISTRIES else client
+
+
 class SqlAlchemy(Client):
     def __init__(self, client: Any) -> None:  # noqa: ANN401 - the asynchronous classes need greenlet
         names = class_names(client, "sqlalchemy")
         if names & (ENGINES | FACTORIES):
             raise pool_error()
-        if names & REGISTRIES:
-            client = client()
-        elif not names & CLIENTS:
+        if not names & CLIENTS:
             kind = type(client).__name__
             raise TypeError(f"lock_transaction takes a session or a connection, not {kind}")
 
@@ -46,6 +49,8 @@ class SqlAlchemy(Client):
         except UnboundExecutionError:
             raise TypeError(_NO_BIND) from None
         require_postgres(bind.dialect.name)
+
+    def refuse_earlier_work(self) -> None:
         if self._session is not None and has_pending_changes(self._session):
             raise RuntimeError(_PENDING_CHANGES)
 
@@ -62,6 +67,6 @@ class SqlAlchemy(Client):
         if self._session is None:
             return
         if self.is_async:
-            await self._client.run_sync(LoadedObjects(self._session).reload)
+            await self._client.run_sync(LoadedObjects(self._session).reload, on_every_bind=True)
         else:
             self._session.expire_all()
