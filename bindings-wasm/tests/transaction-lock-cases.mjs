@@ -80,6 +80,24 @@ export function describeTransactionLock(kind, open) {
       });
     });
 
+    test("concurrent calls on one transaction run in order", limit, async (t) => {
+      const { sql, inTransaction } = await connect(t);
+      const { name } = await counter(t);
+      const keys = [name, `${name} 2`, `${name} free`];
+      const holder = await holding(t, name);
+      await lockTransaction(holder, keys[1]);
+
+      await inTransaction(async (lockable, transaction) => {
+        await sql(transaction, OWN_TIMEOUTS);
+        const granted = [];
+        const calls = keys.map((key) => lockTransaction(lockable, key).then(() => granted.push(key)));
+        await Promise.all([...calls, until(hasWaiter).then(() => holder.query("COMMIT"))]);
+
+        assert.deepEqual(granted, keys);
+        assert.equal((await sql(transaction, TIMEOUTS))[0].settings, "50ms 1s");
+      });
+    });
+
     test("a pool is refused", limit, async (t) => {
       const { db } = await connect(t);
       await assert.rejects(lockTransaction(db, "pool"), { name: "TypeError", message: /would end at once/ });

@@ -66,6 +66,7 @@ test("an invalid key or option is refused before anything is sent", limit, async
   for (const key of [true, 1.5, NaN, Infinity, null, undefined, {}, [], [1], [1, 2, 3], ["1", 2], "\ud800"]) {
     await assert.rejects(lockTransaction(never, key), TypeError, `${key}`);
   }
+  await assert.rejects(lockTransaction(never, [1, 2, 3]), /its length is 3/);
 
   for (const timeout of [-1, NaN, "1"]) await assert.rejects(lockTransaction(never, 7, { timeout }), RangeError);
   for (const options of [never, 10, { ttl: 1 }, { signal: 1 }, { ifAvailable: true, timeout: 1 }]) {
@@ -83,6 +84,25 @@ test("a timeout of zero tries once, and an infinite one waits", limit, async (t)
   await Promise.all([lockTransaction(waiter, "limits", { timeout: Infinity }), commit]);
 });
 
+test("a call behind a waiting one can give up", limit, async (t) => {
+  const holder = await holding(t, "ahead");
+  const client = await begin(t);
+  await Promise.all([1, 2, 3].map((key) => lockTransaction(client, [key, 0], { ifAvailable: true })));
+
+  const first = lockTransaction(client, "ahead");
+  const behind = (options) => lockTransaction(client, "behind", options);
+  const refusals = [
+    assert.rejects(behind({ ifAvailable: true }), BUSY),
+    assert.rejects(behind({ timeout: 50 }), BUSY),
+    assert.rejects(behind({ signal: AbortSignal.timeout(50) }), { name: "TimeoutError" }),
+  ];
+  const last = behind();
+
+  await Promise.all(refusals);
+  await holder.query("COMMIT");
+  await Promise.all([first, last]);
+});
+
 test("another database is refused by name", limit, async () => {
   for (const [name, db] of [
     ["mysql", drizzleOnMysql(never)],
@@ -92,6 +112,7 @@ test("another database is refused by name", limit, async () => {
     ["mysql", new Kysely({ dialect: new MysqlDialect({ pool: never }) })],
     ["sqlite", new Kysely({ dialect: new SqliteDialect({ database: never }) })],
     ["mysql", { beginTransaction: never, query: never }],
+    ["mysql", { getConnection: never, query: never }],
   ]) {
     const message = new RegExp(`needs PostgreSQL, not ${name}$`);
     await assert.rejects(lockTransaction(db, 7), { name: "TypeError", message });

@@ -41,7 +41,11 @@ export function toRequest(key: unknown, options: TransactionLockOptions): Transa
   const wait = { timeout: limit && Math.ceil(limit * 1_000), isCancellable: Boolean(signal) };
   if (typeof key === "string") return { name: toName(key), numbers: [], ...wait };
 
-  const numbers = Array.isArray(key) && key.length === 2 ? Array.from(key) : [key];
+  if (Array.isArray(key) && key.length !== 2) {
+    throw new TypeError(`a lock's key must be a pair of integers, but its length is ${key.length}`);
+  }
+
+  const numbers = Array.isArray(key) ? Array.from(key) : [key];
   return { numbers: numbers.map(toDecimal), ...wait };
 }
 

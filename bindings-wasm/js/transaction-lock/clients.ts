@@ -19,7 +19,7 @@ const IDLE = "I";
 export function join(transaction: any): Joined {
   const has = (method: string) => typeof transaction?.[method] === "function";
 
-  if (isForOtherDatabase(transaction)) {
+  if (isForOtherDatabase(transaction) || isMysqlPool(transaction)) {
     throw new TypeError(`${wasm().transaction_lock_other_database()} ${databaseNameOf(transaction)}`);
   }
 
@@ -44,6 +44,11 @@ export function join(transaction: any): Joined {
     "lockTransaction() takes a client of pg after BEGIN, a transaction of postgres.js, Prisma, Drizzle, Knex or " +
       "Kysely, or for any other client a function that runs a query in its transaction",
   );
+}
+
+/** A pool of mysql2 has a `query`, as a client of `pg` has. */
+function isMysqlPool(client: any): boolean {
+  return typeof client?.getConnection === "function" && typeof client.query === "function";
 }
 
 function unlessPool(isPool: boolean, query: Joined["query"]): Joined {
@@ -71,5 +76,5 @@ function databaseNameOf(client: any): string {
     client.dialect?.constructor.name,
   ];
   const name = OTHER_DATABASE.exec(names.filter((one) => typeof one === "string").join())?.[0];
-  return name?.toLowerCase() ?? (client.beginTransaction ? "mysql" : "this client's database");
+  return name?.toLowerCase() ?? (client.beginTransaction || isMysqlPool(client) ? "mysql" : "this client's database");
 }

@@ -1,11 +1,12 @@
 // A lock that ends with the caller's own PostgreSQL transaction. The dialect says which statements to send.
 import { clock } from "../clock.js";
 import { LeaseDeniedError, printable } from "../errors.js";
-import type { TransactionLockReply, TransactionLockStep } from "../generated/types.js";
+import type { TransactionLockReply, TransactionLockRequest, TransactionLockStep } from "../generated/types.js";
 import { wasm } from "../module.js";
 import { permanent } from "../stores/failures.js";
 import { type TransactionKey, type TransactionLockOptions, toRequest } from "./arguments.js";
 import { join } from "./clients.js";
+import { queueOf } from "./queue.js";
 
 /**
  * Takes a PostgreSQL advisory lock that `transaction` holds until it commits or rolls back. It needs no store and no
@@ -16,7 +17,7 @@ import { join } from "./clients.js";
  *
  * It resolves only with the lock. After a `LeaseDeniedError` or an abort, the transaction is still usable. The session's
  * `lock_timeout` and `statement_timeout` do not limit the wait, and are unchanged after it. A deadlock gives the client's
- * own error.
+ * own error. Concurrent calls on one `transaction` run one after another, in order.
  *
  * It rejects with a `TypeError` for a pool, a client without an open transaction, REPEATABLE READ, SERIALIZABLE and
  * another database, and with a `StoreError` on a standby, because the lock would protect nothing.
@@ -30,19 +31,41 @@ export async function lockTransaction(
   const client = join(transaction);
   const started = clock.now();
 
-  let reply: TransactionLockReply | undefined;
-  for (;;) {
-    const step: TransactionLockStep = wasm().transaction_lock_step(request, reply);
-    if (step.kind === "held") return;
-    if (step.kind !== "send") throw errorOf(step, `${key}`);
-    options?.signal?.throwIfAborted();
+  // This throws for an invalid key, which need not wait for its turn.
+  let statements = nextStatements(request, undefined, `${key}`);
 
-    let result: unknown;
-    for (const statement of step.statements) result = await client.query(statement);
+  const queue = queueOf(transaction);
+  const call = { deadline: started + (request.timeout ?? Infinity), signal: options?.signal };
+  try {
+    if (!(await queue.enter(call))) throw new LeaseDeniedError(`${key}`, "busy");
 
-    const elapsed = clock.now() - started;
-    reply = { cell: firstCell(result), isFirst: !reply, isInTransaction: client.isInTransaction?.(), elapsed };
+    for (let isFirst = true; statements.length > 0; isFirst = false) {
+      call.signal?.throwIfAborted();
+      // A try is one statement.
+      if (statements.length > 1) queue.reportBlocked();
+
+      let result: unknown;
+      for (const statement of statements) result = await client.query(statement);
+
+      const elapsed = clock.now() - started;
+      const reply = { cell: firstCell(result), isFirst, isInTransaction: client.isInTransaction?.(), elapsed };
+      statements = nextStatements(request, reply, `${key}`);
+    }
+  } finally {
+    queue.leave(call);
   }
+}
+
+/** Returns the statements of the next round, or none if the lock is held. */
+function nextStatements(
+  request: TransactionLockRequest,
+  reply: TransactionLockReply | undefined,
+  lock: string,
+): readonly string[] {
+  const step: TransactionLockStep = wasm().transaction_lock_step(request, reply);
+  if (step.kind === "held") return [];
+  if (step.kind === "send") return step.statements;
+  throw errorOf(step, lock);
 }
 
 /** Clients return rows as objects or arrays, and wrap them in `{ rows }` or in another array. */
