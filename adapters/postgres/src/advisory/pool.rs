@@ -46,6 +46,9 @@ const GROW_THRESHOLD: usize = 8;
 /// The most sessions that are kept open without holding a lock.
 const MAX_IDLE: usize = 2;
 
+/// A blocking request for a free lock is expected to be granted within two round trips and this.
+const GRANT_MARGIN: Duration = Duration::from_millis(10);
+
 /// The sessions that hold locks, and the state of each attempt.
 ///
 /// A lock's [`family`](advisory::family) is a number derived from its key, which other locks may
@@ -90,8 +93,8 @@ struct Entry {
     families: HashMap<i64, Duration>,
     /// The number of requests that wait for its reply.
     in_flight: usize,
-    /// Whether it is blocked waiting for a lock, and so cannot serve other requests.
-    waiting: bool,
+    /// Set while it is blocked waiting for a lock, and so cannot serve other requests.
+    waiting_since: Option<Instant>,
 }
 
 /// One attempt at one lock.
@@ -317,7 +320,7 @@ impl Pool {
             return Ok(found);
         }
 
-        let freed = async {
+        let mut freed = pin!(async {
             loop {
                 let has_room = self.has_room.notified();
                 if let Some(found) = existing() {
@@ -325,11 +328,28 @@ impl Pool {
                 }
                 has_room.await;
             }
-        };
-        match select(pin!(freed), pin!(self.open_until(limit, &choose))).await {
+        });
+
+        // A session that has only just begun to block is probably back before a new one is open.
+        let patience = self.until_grants_are_due().min(limit / 2);
+        if !patience.is_zero()
+            && let Ok(found) = timeout(patience, &mut freed).await
+        {
+            return Ok(found);
+        }
+
+        let opening = self.open_until(limit.saturating_sub(patience), &choose);
+        match select(freed, pin!(opening)).await {
             Either::Left((found, _)) => Ok(found),
             Either::Right((opened, _)) => opened,
         }
+    }
+
+    /// Returns how soon the latest blocking request would be granted if its lock were free.
+    fn until_grants_are_due(&self) -> Duration {
+        let latest = self.state().connections.iter().filter_map(|entry| entry.waiting_since).max();
+        let grant_time = 2 * self.round_trip() + GRANT_MARGIN;
+        latest.map_or(Duration::ZERO, |since| grant_time.saturating_sub(since.elapsed()))
     }
 
     /// Opens sessions until `choose` finds a suitable one, for at most `limit`.
@@ -421,7 +441,7 @@ impl heartbeat::Sessions for Pool {
 
     /// Also lowers a limit that was raised for a lock that has since been released.
     async fn ping(&self, connection: &LockConnection) {
-        let has_locks = |entry: &mut Entry| !entry.waiting && !entry.families.is_empty();
+        let has_locks = |entry: &mut Entry| !entry.is_waiting() && !entry.families.is_empty();
         if self.state().entry(connection).is_some_and(has_locks) {
             // An error is an answer too, and the listener reports a connection that has ended.
             let _ = self.fit_silence_limit(connection).await;
@@ -461,7 +481,7 @@ impl State {
             connection,
             families: HashMap::default(),
             in_flight: 0,
-            waiting: false,
+            waiting_since: None,
         });
     }
 
@@ -503,7 +523,7 @@ impl State {
         let entry = self.entry(&connection)?;
         entry.families.insert(family, grace);
         entry.in_flight += 1;
-        entry.waiting = mode == Mode::Wait;
+        entry.waiting_since = (mode == Mode::Wait).then(Instant::now);
         self.slots.insert(attempt, Slot::Sent(Arc::clone(&connection)));
         Some(Some(connection))
     }
@@ -526,7 +546,7 @@ impl State {
     fn free(&mut self, connection: &LockConnection, key: Key) {
         if let Some(entry) = self.entry(connection) {
             entry.families.remove(&advisory::family(key));
-            entry.waiting = false;
+            entry.waiting_since = None;
         }
         self.trim(connection);
     }
@@ -545,7 +565,9 @@ impl State {
     }
 
     fn is_waiting(&self, connection: &LockConnection) -> bool {
-        self.connections.iter().any(|entry| entry.connection.id == connection.id && entry.waiting)
+        self.connections
+            .iter()
+            .any(|entry| entry.connection.id == connection.id && entry.is_waiting())
     }
 
     /// Removes a session, and returns the holders to notify.
@@ -567,8 +589,12 @@ impl State {
 }
 
 impl Entry {
+    const fn is_waiting(&self) -> bool {
+        self.waiting_since.is_some()
+    }
+
     fn is_available(&self) -> bool {
-        !self.waiting && !self.connection.session.is_broken()
+        !self.is_waiting() && !self.connection.session.is_broken()
     }
 
     fn is_idle(&self) -> bool {
@@ -629,9 +655,9 @@ impl PendingAttempt<'_> {
     pub(crate) fn hold(&self, holding: Holding) -> bool {
         let mut state = self.pool.state();
         if let Some(entry) = state.entry(&holding.connection)
-            && entry.waiting
+            && entry.is_waiting()
         {
-            entry.waiting = false;
+            entry.waiting_since = None;
             self.pool.has_room.notify_waiters();
         }
         match state.slots.get_mut(&self.attempt) {

@@ -69,6 +69,12 @@ impl Contest {
         connect(database::url(self.proxy.port(), "postgres")).await
     }
 
+    /// Delays every reply, and lets the store measure that at a release of the `free` lock.
+    async fn slow_down(&self, free: &Lock, round_trip: Duration) {
+        self.proxy.pause_before_answers(round_trip);
+        free.acquire().await.unwrap().release().await;
+    }
+
     fn log(&self) -> String {
         fs::read_to_string(self.server.folder().join("test.log")).unwrap()
     }
@@ -217,6 +223,24 @@ async fn a_free_lock_that_blocks_makes_no_other_wait_for_a_new_session() {
     in_time(try_join_all(locks.iter().map(Lock::acquire))).await.unwrap();
 }
 
+/// Whenever the only session is idle, the next request blocks on it for one round trip.
+#[tokio::test]
+async fn loops_on_free_locks_open_no_session() {
+    let contest = Contest::new().await;
+    let client = contest.client().await;
+    contest.slow_down(&Lock::new(client.clone(), "b").unwrap(), Duration::from_millis(300)).await;
+    let at_first = contest.proxy.connections();
+
+    let take_turns = async |name: &str| {
+        let lock = Lock::new(client.clone(), name).unwrap();
+        for _ in 0..3 {
+            lock.acquire().await.unwrap().release().await;
+        }
+    };
+    join_all(["b", "c", "d", "e"].map(take_turns)).await;
+    assert_eq!(contest.proxy.connections(), at_first);
+}
+
 #[tokio::test]
 async fn a_short_wait_tries_first_and_reads_no_holder_before_it_blocks() {
     for path in [None, Some(Access::Exclusive)] {
@@ -242,12 +266,10 @@ async fn short_waits_at_a_distant_server_end_as_busy() {
     let queued = Lock::new(contest.client().await, "a").unwrap();
     let alone = Lock::new(PostgresAdvisoryStore::connect(&url).await.unwrap(), "a").unwrap();
     contest.proxy.stall_new_connections(LONG);
-    contest.proxy.pause_before_answers(ROUND_TRIP);
 
     let wait_in_a_row = async |(lock, free_name): (Lock, &str)| {
-        // The store measures its round trip, which has just grown, at a release.
         let free = Lock::new(Arc::clone(lock.store()), free_name).unwrap();
-        free.acquire().await.unwrap().release().await;
+        contest.slow_down(&free, ROUND_TRIP).await;
 
         for path in [None, None, Some(Access::Exclusive)] {
             holder_of(start_waiter(lock.clone(), path, Some(5 * ROUND_TRIP)).await.unwrap());
@@ -264,7 +286,7 @@ async fn a_cancelled_wait_is_explained_and_leaves_a_session_for_the_next() {
     let obstacle = lock.track_obstacle();
     let waiter = start_waiter(lock.clone(), None, None);
 
-    assert_eq!(contest.statements_before(Block).await, [Try]);
+    assert_eq!(contest.statements_before(Block).await.first(), Some(&Try));
     assert!(matches!(obstacle(), Some(Ok(_))));
 
     contest.proxy.stall_new_connections(LONG);
