@@ -28,6 +28,9 @@ const STALLED_ROUND_TRIPS: u32 = 4;
 /// time, which keeps the session open, and the holder can still be read.
 const LAST_ROUND_TRIPS: u32 = 4;
 
+/// The pause between the tries of a short wait whose spare session is still being opened.
+const TRY_PAUSE: Duration = Duration::from_millis(20);
+
 /// The requests of one acquire of a session lock.
 pub trait SessionLock: Sync {
     /// Returns how long a recent request took.
@@ -133,7 +136,7 @@ impl<'a, L: SessionLock> SessionWait<'a, L> {
             must_try = true;
         }
 
-        // After an earlier reply, the state machine would ask again with no time for the answer.
+        // The state machine asks again after each reply, so an early one would only cause another.
         if let Some(deadline) = self.deadline {
             sleep_until(deadline.reply).await;
         }
@@ -161,8 +164,21 @@ impl<'a, L: SessionLock> SessionWait<'a, L> {
         }
 
         // The next short wait needs an open session for its try, even if this one is cancelled.
+        // Until the spare is open, only tries can notice a release.
         let opening = self.lock.open_session(self.is_short());
-        match timeout(self.time_to_block().unwrap_or(Duration::MAX), opening).await {
+        let mut opening = pin!(timeout(self.time_to_block().unwrap_or(Duration::MAX), opening));
+        let opened = loop {
+            if let Ok(opened) = timeout(TRY_PAUSE, &mut opening).await {
+                break opened;
+            }
+            if self.is_short()
+                && self.lock.has_idle_session()
+                && let Some(granted) = self.try_once().await?
+            {
+                return Ok(Some(granted));
+            }
+        };
+        match opened {
             Ok(Err(error)) if !self.lock.has_idle_session() => return Err(error),
             Ok(_) if self.can_block() => {}
             Ok(_) | Err(_) => return Ok(None),

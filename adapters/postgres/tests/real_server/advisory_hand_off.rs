@@ -242,6 +242,20 @@ async fn loops_on_free_locks_open_no_session() {
 }
 
 #[tokio::test]
+async fn a_short_wait_notices_a_release_while_its_spare_session_opens() {
+    let mut contest = Contest::new().await;
+    let lock = Lock::new(contest.client().await, "a").unwrap();
+    let _makes_the_wait_short = lock.track_obstacle();
+    contest.proxy.stall_new_connections(LONG);
+    let waiter = start_waiter(lock, None, None);
+
+    contest.statements_before(Try).await;
+    sleep(Duration::from_millis(100)).await;
+    contest.hand_off(waiter).await;
+    assert!(!contest.statements().contains(&Block));
+}
+
+#[tokio::test]
 async fn a_short_wait_tries_first_and_reads_no_holder_before_it_blocks() {
     for path in [None, Some(Access::Exclusive)] {
         let contest = Contest::new().await;
