@@ -59,6 +59,8 @@ struct State {
     news: WaitNews,
     /// Whether the current request has met a holder.
     has_met_holder: bool,
+    /// Whether an earlier request has.
+    had_met_holder: bool,
     has_read_holder: bool,
     holder: Option<Token>,
 }
@@ -78,7 +80,8 @@ impl WaitProgress {
 
     /// Begins a request, for which earlier refusals prove nothing.
     pub fn begin_request(&self) {
-        self.state().has_met_holder = false;
+        let state = &mut *self.state();
+        state.had_met_holder |= mem::take(&mut state.has_met_holder);
     }
 
     /// Records that the request probably waits.
@@ -108,6 +111,12 @@ impl WaitProgress {
     #[must_use]
     pub fn has_met_holder(&self) -> bool {
         self.state().has_met_holder
+    }
+
+    /// Returns whether an earlier request of the wait has met a holder.
+    #[must_use]
+    pub fn had_met_holder(&self) -> bool {
+        self.state().had_met_holder
     }
 
     /// Returns whether [`held_by`](Self::held_by) was called.

@@ -108,6 +108,12 @@ impl<'a, L: SessionLock> SessionWait<'a, L> {
     ///
     /// A request for the lock failed, or no session could be opened.
     pub async fn run<T>(&self, turn: impl Future<Output = T>) -> Result<Reply, StoreError> {
+        // The driver already knows of a holder, and ends this request with the wait. A `Busy` reply
+        // would claim a refusal that it has not had (L16).
+        if self.progress.had_met_holder() && !self.has_time_for_try() {
+            return pending().await;
+        }
+
         let turn = self.watched(turn);
         let _turn = match self.deadline {
             None => turn.await,

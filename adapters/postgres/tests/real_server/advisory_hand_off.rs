@@ -255,6 +255,23 @@ async fn a_short_wait_notices_a_release_while_its_spare_session_opens() {
     assert!(!contest.statements().contains(&Block));
 }
 
+/// The wait has time for three requests. A reader's first one inspects the turnstile.
+#[tokio::test]
+async fn a_wait_that_has_met_a_holder_sends_no_try_too_late() {
+    const ROUND_TRIP: Duration = Duration::from_millis(600);
+    for path in [None, Some(Access::Shared)] {
+        let mut contest = Contest::new().await;
+        let client = contest.client().await;
+        contest.slow_down(&Lock::new(client.clone(), "b").unwrap(), ROUND_TRIP).await;
+        contest.forget_statements();
+
+        let lock = Lock::new(client, "a").unwrap();
+        holder_of(start_waiter(lock, path, Some(ROUND_TRIP * 7 / 2)).await.unwrap());
+        let statements = contest.statements();
+        assert!(statements.len() <= 3, "{path:?} {statements:?}");
+    }
+}
+
 #[tokio::test]
 async fn a_short_wait_tries_first_and_reads_no_holder_before_it_blocks() {
     for path in [None, Some(Access::Exclusive)] {

@@ -2,7 +2,7 @@
 
 #[cfg(unix)]
 use std::os::fd::OwnedFd;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Access, Failure, Reply, RequestKind, Role, Wait};
 #[cfg(unix)]
@@ -10,7 +10,7 @@ use tenure_store::StoreError;
 use tenure_store::{
     Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Sharing, Store,
 };
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{lease, permit_queue::PermitQueue};
 use crate::{
@@ -101,17 +101,24 @@ impl Store for Readers {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        let (Some(turnstile), RequestKind::Acquire { .. }) = (&self.turnstile, call.request) else {
+        let (Some(turnstile), RequestKind::Acquire { block, .. }) = (&self.turnstile, call.request)
+        else {
             return self.view.execute(call);
         };
 
         Box::pin(async move {
+            let began = Instant::now();
             match lease::is_taken(&*self.store, turnstile).await {
                 Ok(true) => Ok(Reply::Busy { retry_after: None, holder: None }.into()),
                 // The acquire was not sent, whatever became of the inspection.
                 Err(error) if !is_permanent(&error) => Err(error.with_failure(Failure::NotSent)),
                 // A store that refuses the turnstile's name refuses it to writers as well.
-                Ok(false) | Err(_) => self.view.execute(call).await,
+                Ok(false) | Err(_) => {
+                    // A request that blocks uses all of its time, so it must know what is left.
+                    let spent = if block { began.elapsed() } else { Duration::ZERO };
+                    let time_left = call.time_left.map(|time| time.saturating_sub(spent));
+                    self.view.execute(Call { time_left, ..call }).await
+                }
             }
         })
     }
