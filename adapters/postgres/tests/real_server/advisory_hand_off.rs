@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::{join_all, try_join_all};
-use tenure::{Access, AcquireError, Client, Guard, Lock, Semaphore, Token};
+use tenure::{Access, AcquireError, Client, Election, ErrorKind, Guard, Lock, Semaphore, Token};
 use tenure_postgres::{PostgresAdvisoryStore, init};
 use tenure_servers::{Proxy, Server, postgres};
 use tokio::{
@@ -270,6 +270,38 @@ async fn a_wait_that_has_met_a_holder_sends_no_try_too_late() {
         let statements = contest.statements();
         assert!(statements.len() <= 3, "{path:?} {statements:?}");
     }
+}
+
+#[tokio::test]
+async fn readers_and_candidates_tell_a_holder_from_a_silent_server() {
+    let contest = Contest::new().await;
+    for (name, is_silent) in [("a", false), ("free", true)] {
+        let reader = Lock::new(contest.client().await, name).unwrap();
+        let election = Election::new(Lock::new(contest.client().await, name).unwrap()).unwrap();
+        contest.proxy.hold(is_silent);
+
+        let read = start_waiter(reader, Some(Access::Shared), Some(SHORT)).await.unwrap();
+        let campaigned = election.campaign_timeout("value", SHORT).await;
+        let expected = if is_silent { ErrorKind::Unreachable } else { ErrorKind::Busy };
+        assert_eq!([read.unwrap_err().kind(), campaigned.unwrap_err().kind()], [expected; 2]);
+    }
+}
+
+/// The first wait's failure is still known when the second one ends.
+#[tokio::test]
+async fn a_reader_reports_a_known_outage_as_a_failure() {
+    let contest = Contest::new().await;
+    let lock = Lock::new(contest.client().await, "free").unwrap();
+    let obstacle = lock.track_obstacle();
+    contest.proxy.refuse(true);
+    contest.proxy.cut();
+    start_waiter(lock.clone(), Some(Access::Shared), Some(SHORT)).await.unwrap().unwrap_err();
+    assert!(matches!(obstacle(), Some(Err(_))));
+
+    contest.proxy.stall_new_connections(LONG);
+    contest.proxy.refuse(false);
+    let read = start_waiter(lock, Some(Access::Shared), Some(SHORT)).await.unwrap();
+    assert_eq!(read.unwrap_err().kind(), ErrorKind::Unreachable);
 }
 
 #[tokio::test]

@@ -191,6 +191,16 @@ impl Outcomes {
         is_held_back.then(|| Err(store_call::held_back()))
     }
 
+    /// Corrects the `error` of a wait that has blocked in the store. Its machine takes silence for a
+    /// holder, and knows only its own requests (L16).
+    pub(crate) fn explain(&self, error: AcquireError, since: Epoch) -> AcquireError {
+        match (error, self.obstacle(since)) {
+            (AcquireError::Busy(_), None) => timeout_error(self.held_back(since)),
+            (AcquireError::Busy(_), Some(Err(failure))) => AcquireError::Failed(failure),
+            (error, obstacle) => correct(error, obstacle),
+        }
+    }
+
     /// Like [`obstacle`](Self::obstacle), for a cancelled call, which had no deadline by which to
     /// ask. If it has queued, an answer from before the call counts too.
     pub(crate) fn last_obstacle(&self, since: Epoch) -> Option<Obstacle> {

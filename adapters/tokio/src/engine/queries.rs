@@ -96,7 +96,16 @@ impl Engine {
         if let Some(token) = self.token {
             return Some(Ok(token));
         }
-        self.history.as_mut()?.take_denial().map(Err)
+
+        let history = self.history.as_mut()?;
+        let error = history.take_denial()?;
+        // A permit's caller explains the wait itself, which began before that of any part.
+        let has_blocked = history.blocked.is_some() && history.until.is_some();
+        if has_blocked && self.context.parent().is_none() {
+            let began = history.began;
+            return Some(Err(self.outcomes().explain(error, began)));
+        }
+        Some(Err(error))
     }
 
     pub(crate) fn release_outcome(&self) -> Released {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::lease;
 use crate::{
-    contention::{Demand, Epoch, Mode, Outcomes, correct, reports_progress, timeout_error},
+    contention::{Demand, Epoch, Mode, Outcomes, reports_progress, timeout_error},
     context::LockContext,
     error::AcquireError,
     guard::Guard,
@@ -85,17 +85,8 @@ pub(super) async fn acquire(
 
     match (granted, outcomes) {
         (Ok((driver, token)), _) => Ok(Guard::new(driver, token)),
-        (Err(error), Some((outcomes, since))) => Err(explain(error, &outcomes, since)),
+        (Err(error), Some((outcomes, since))) => Err(outcomes.explain(error, since)),
         (Err(error), None) => Err(error),
-    }
-}
-
-/// Corrects the `error` of a wait that has blocked in the store. Its machine takes silence for a
-/// holder, and knows only its own requests (L16).
-fn explain(error: AcquireError, outcomes: &Outcomes, since: Epoch) -> AcquireError {
-    match (error, outcomes.obstacle(since)) {
-        (AcquireError::Busy(_), None) => timeout_error(outcomes.held_back(since)),
-        (error, obstacle) => correct(error, obstacle),
     }
 }
 
