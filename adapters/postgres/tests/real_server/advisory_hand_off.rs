@@ -125,6 +125,8 @@ fn kind_of(entry: &str) -> Option<Sent> {
         ("FROM pg_locks AS held", Read),
         ("pg_try_advisory_lock(", Try),
         ("pg_advisory_lock(", Block),
+        // Last, because the statement that blocks contains it too.
+        ("pg_try_advisory_lock_shared(", Try),
     ];
     kinds.into_iter().find(|(text, _)| entry.contains(text)).map(|(_, kind)| kind)
 }
@@ -255,11 +257,12 @@ async fn a_short_wait_notices_a_release_while_its_spare_session_opens() {
     assert!(!contest.statements().contains(&Block));
 }
 
-/// The wait has time for three requests. A reader's first one inspects the turnstile.
+/// The wait has time for three requests. One reads the holder, and a reader spends another on the
+/// turnstile.
 #[tokio::test]
 async fn a_wait_that_has_met_a_holder_sends_no_try_too_late() {
     const ROUND_TRIP: Duration = Duration::from_millis(600);
-    for path in [None, Some(Access::Shared)] {
+    for (path, most_tries) in [(None, 2), (Some(Access::Shared), 1)] {
         let mut contest = Contest::new().await;
         let client = contest.client().await;
         contest.slow_down(&Lock::new(client.clone(), "b").unwrap(), ROUND_TRIP).await;
@@ -268,7 +271,8 @@ async fn a_wait_that_has_met_a_holder_sends_no_try_too_late() {
         let lock = Lock::new(client, "a").unwrap();
         holder_of(start_waiter(lock, path, Some(ROUND_TRIP * 7 / 2)).await.unwrap());
         let statements = contest.statements();
-        assert!(statements.len() <= 3, "{path:?} {statements:?}");
+        let tries = statements.iter().filter(|sent| **sent == Try).count();
+        assert!(tries <= most_tries, "{path:?} {statements:?}");
     }
 }
 
