@@ -4,11 +4,13 @@
 //! A waiter may spend only a limited time in each. The *budget* is extra time for the whole run, in
 //! which locks and entries that a fault has left in the store expire.
 
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
+
+use tenure_support::session_wait::before_timeout;
 
 use crate::{
     report::Report,
-    time::{MILLIS, Micros},
+    time::{MILLIS, Micros, micros},
     waiting::{
         history::{CallRecord, History, Outcome},
         scenario::{
@@ -93,9 +95,8 @@ fn allowed(
         // A watch that has failed is requested again at the next poll.
         (_, Fault::LateReplies | Fault::Lossy | Fault::Outage { .. }) => true,
         (StoreKind::Polled | StoreKind::Quorum, _) => !is_alone,
-        (StoreKind::Notifying | StoreKind::Queue | StoreKind::Etcd | StoreKind::Blocking, _) => {
-            false
-        }
+        (StoreKind::Blocking, _) => has_stopped_blocking(call, idle.start),
+        (StoreKind::Notifying | StoreKind::Queue | StoreKind::Etcd, _) => false,
     };
 
     // A process that keeps the lock busy pauses, so that others can get it. That pause grows with
@@ -115,6 +116,13 @@ fn allowed(
     let round_trips = if store.has_queue() || !is_exclusive { 8 } else { 4 };
     let poll = if polls { POLL } else { 0 };
     round_trips * round_trip + pause.max(poll) + abandoned + 2 * MILLIS
+}
+
+/// Returns whether the blocking request of `call` has ended by the time `at`. It reports `Busy`
+/// shortly before the caller's timeout, and the state machine pauses before it asks again.
+fn has_stopped_blocking(call: &CallRecord, at: Micros) -> bool {
+    let Wait::Timeout(timeout) = call.caller.wait else { return false };
+    at >= call.caller.at + micros(before_timeout(Duration::from_micros(timeout)))
 }
 
 /// Returns the idle spans that are longer than a round trip.
