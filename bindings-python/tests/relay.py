@@ -7,7 +7,10 @@ import threading
 
 
 class Relay:
-    """Forwards bytes to `port`. Each condition ends the first connection for which it is true."""
+    """Forwards bytes to `port`. Each condition ends the first connection for which it is true.
+
+    Only connections that have used the fence count, because a pool opens others in the background.
+    """
 
     def __init__(self, port):
         self._target = port
@@ -60,13 +63,16 @@ class Relay:
             for each in client, server:
                 each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
+            is_fenced = False
             while True:
                 (source, *_), _, _ = select.select([client, server], [], [])
                 data = source.recv(65536)
-                if not data or self._is_due("request" if source is client else "reply", data):
+                is_fenced |= b"tenure_v1_fence" in data
+                moment = "request" if source is client else "reply"
+                if not data or (is_fenced and self._is_due(moment, data)):
                     return
 
-                is_last = source is server and self._is_due("delivered", data)
+                is_last = is_fenced and source is server and self._is_due("delivered", data)
                 (server if source is client else client).sendall(data)
                 if is_last:
                     return
