@@ -12,7 +12,11 @@ use tenure_support::{
 };
 use tokio::time::Instant;
 
-use super::pool::{Attempt, Checkout, Holding, LockConnection, Mode, PendingAttempt, Pool};
+use super::{
+    connection::LockConnection,
+    pool::{Checkout, PendingAttempt, Pool},
+    state::{Attempt, Holding, Mode},
+};
 use crate::acquire_limit::AcquireLimit;
 
 /// An acquire in progress. It is undone if it is dropped before it holds the lock.

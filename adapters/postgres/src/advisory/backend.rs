@@ -24,7 +24,8 @@ use tenure_support::{
 use super::{
     acquire::{Acquire, granted, undone},
     gates::Gates,
-    pool::{Attempt, Holding, Pool},
+    pool::Pool,
+    state::{Attempt, Holding},
 };
 use crate::acquire_limit::AcquireLimit;
 

@@ -2,10 +2,12 @@
 
 mod acquire;
 mod backend;
+mod connection;
 mod gates;
 mod heartbeat;
 mod pool;
 mod silence_limit;
+mod state;
 mod store;
 
 pub use store::PostgresAdvisoryStore;

@@ -1,4 +1,4 @@
-//! The sessions on which advisory locks are held, and the choice of a session for each attempt.
+//! Opens, lends and closes the sessions on which advisory locks are held.
 
 use std::{
     fmt,
@@ -10,41 +10,30 @@ use std::{
     time::Duration,
 };
 
-use foldhash::HashMap;
-use futures_util::future::{Either, join5, select};
-use tenure_core::{Nonce, Token};
+use futures_util::future::{Either, select};
 use tenure_dialects::{
-    postgres::{
-        ON_PRIMARY,
-        advisory::{self, STATEMENTS},
-    },
+    postgres::{ON_PRIMARY, advisory},
     sql::Key,
 };
-use tenure_store::{ConnectError, Notices, StoreError, Tenancy};
+use tenure_store::{ConnectError, StoreError, Tenancy};
 use tenure_support::{ConnectGate, connecting, locked, sql::silence, timeouts};
 use tokio::{
     runtime::Handle,
     sync::Notify,
     time::{Instant, sleep, timeout},
 };
-use tokio_postgres::Row;
 
-use super::{heartbeat, silence_limit::SilenceLimit};
+use super::{
+    connection::LockConnection,
+    heartbeat,
+    state::{Attempt, Entry, Holding, Mode, Slot, State},
+};
 use crate::{
     address::Address,
     errors::not_connected,
     self_check::{Checked, check_advisory_session, self_check},
     session::{Session, SessionListener},
 };
-
-/// The most sessions that uncontended locks share.
-const MAX_SHARED: usize = 4;
-
-/// Another session is opened once every session has this many requests in flight.
-const GROW_THRESHOLD: usize = 8;
-
-/// The most sessions that are kept open without holding a lock.
-const MAX_IDLE: usize = 2;
 
 /// A blocking request for a free lock is expected to be granted within two round trips and this.
 const GRANT_MARGIN: Duration = Duration::from_millis(10);
@@ -67,76 +56,6 @@ pub(crate) struct Pool {
     /// How long the latest request took that the server answers at once, in microseconds.
     round_trip: AtomicU64,
     state: Mutex<State>,
-}
-
-/// A session that can hold locks.
-pub(crate) struct LockConnection {
-    id: u64,
-    pub(crate) session: Session,
-    /// The process ID of its backend.
-    pub(crate) backend: i64,
-    /// How long one statement may wait for a lock.
-    pub(crate) longest_wait: Duration,
-    silence_limit: SilenceLimit,
-}
-
-#[derive(Default)]
-struct State {
-    connections: Vec<Entry>,
-    slots: HashMap<Attempt, Slot>,
-}
-
-/// A session of the pool, and what it is being used for.
-struct Entry {
-    connection: Arc<LockConnection>,
-    /// The families of the locks that it holds or may hold, each with its holder's grace period.
-    families: HashMap<i64, Duration>,
-    /// The number of requests that wait for its reply.
-    in_flight: usize,
-    /// Set while it is blocked waiting for a lock, and so cannot serve other requests.
-    waiting_since: Option<Instant>,
-}
-
-/// One attempt at one lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Attempt {
-    pub(crate) key: Key,
-    pub(crate) nonce: Nonce,
-    /// Whether the lock is requested in shared mode.
-    pub(crate) shared: bool,
-}
-
-/// The state of an attempt.
-enum Slot {
-    /// The attempt has begun, and no request is in flight.
-    Begun,
-    /// The request has been sent on this session.
-    Sent(Arc<LockConnection>),
-    /// The attempt was cancelled while its request was in flight on this session.
-    Undone(Arc<LockConnection>),
-    /// The session holds the lock.
-    Held(Holding),
-}
-
-/// A lock that is held.
-#[derive(Clone)]
-pub(crate) struct Holding {
-    pub(crate) connection: Arc<LockConnection>,
-    pub(crate) token: Token,
-    /// The process ID of the server's backend that holds the lock.
-    pub(crate) backend: i64,
-    pub(crate) notices: Notices,
-    /// Whether its last probe has had no reply.
-    pub(crate) unanswered: bool,
-}
-
-/// How a lock is requested.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
-    /// The server answers at once.
-    Try,
-    /// The server answers when the lock is free. The session serves nothing else until then.
-    Wait,
 }
 
 impl Pool {
@@ -390,33 +309,11 @@ impl Pool {
         Ok((id, Session::open(&self.address, listener).await?))
     }
 
-    /// Makes a checked session ready for locks, in one round trip.
-    async fn set_up(
-        &self,
-        id: u64,
-        mut session: Session,
-    ) -> Result<Arc<LockConnection>, StoreError> {
-        session.prepare_on_first_use(&STATEMENTS);
-        let (silence_limit, set_limit) = SilenceLimit::initial();
-        let settings = format!("{SETTINGS}; {set_limit}");
-        let client = session.client();
-        // They are sent in this order. `LEARN_RESERVE` needs the settings, and may fail.
-        let setting_up = join5(
-            session.prepare_now(),
-            client.batch_execute(&settings),
-            // Not every server platform supports this setting.
-            client.batch_execute(CHECK_CLIENT),
-            client.batch_execute(advisory::LEARN_RESERVE),
-            client.query_typed_one(LONGEST_WAIT, &[]),
-        );
-        let (prepared, set, _, _, row) = self.timed(setting_up).await;
-
-        let numbers = |row: Row| Ok((row.try_get::<_, i64>(0)?, row.try_get::<_, i64>(1)?));
-        let numbers = prepared.and(set).and(row).and_then(numbers);
-        let (millis, backend) = numbers.map_err(|error| not_connected(&self.address, &error))?;
-        let longest_wait = Duration::from_millis(millis.unsigned_abs());
+    /// Makes a checked session ready for locks, and starts its heartbeat.
+    async fn set_up(&self, id: u64, session: Session) -> Result<Arc<LockConnection>, StoreError> {
+        let connection = self.timed(LockConnection::set_up(id, session)).await;
         let connection =
-            Arc::new(LockConnection { id, session, backend, longest_wait, silence_limit });
+            Arc::new(connection.map_err(|error| not_connected(&self.address, &error))?);
         self.runtime.spawn(heartbeat::run(Weak::clone(&self.me), Arc::downgrade(&connection)));
         Ok(connection)
     }
@@ -452,157 +349,6 @@ impl heartbeat::Sessions for Pool {
 
     fn give_up(&self, connection: &Arc<LockConnection>) {
         self.close(connection);
-    }
-}
-
-/// No timeout ends a session, and reserved tokens are on disk. No plan depends on a parameter,
-/// so each is made once. Settings that the server lacks are skipped.
-const SETTINGS: &str = "\
-SELECT set_config(name, value, false) FROM (VALUES
-    ('default_transaction_isolation', 'read committed'), ('statement_timeout', '0'),
-    ('lock_timeout', '0'), ('transaction_timeout', '0'), ('idle_session_timeout', '0'),
-    ('plan_cache_mode', 'force_generic_plan')
-) AS wanted (name, value) JOIN pg_settings USING (name);
-SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
-
-/// A waiting statement has a snapshot, and a holder's `CREATE INDEX CONCURRENTLY` waits until that
-/// is gone. So a wait ends after 500 ms, and before the server would report a deadlock. The
-/// second column is the session's process ID.
-const LONGEST_WAIT: &str = "\
-SELECT least(500, greatest(10, setting::bigint / 2)), pg_backend_pid()::bigint \
-FROM pg_settings WHERE name = 'deadlock_timeout'";
-
-/// Makes a backend that waits for a lock notice a closed connection. Needs PostgreSQL 14.
-const CHECK_CLIENT: &str = "SET client_connection_check_interval = '2s'";
-
-impl State {
-    fn add(&mut self, connection: Arc<LockConnection>) {
-        self.connections.push(Entry {
-            connection,
-            families: HashMap::default(),
-            in_flight: 0,
-            waiting_since: None,
-        });
-    }
-
-    /// Picks the session with the fewest locks, because waiting for a row delays their renewals.
-    fn any_session(&mut self) -> Option<Arc<LockConnection>> {
-        let available = self.connections.iter_mut().filter(|entry| entry.is_available());
-        let entry = available.min_by_key(|entry| entry.families.len())?;
-        entry.in_flight += 1;
-        Some(Arc::clone(&entry.connection))
-    }
-
-    /// Assigns the attempt to a session. Returns `None` if no session has room, and `Some(None)` if
-    /// the attempt was undone meanwhile.
-    fn checkout(
-        &mut self,
-        attempt: Attempt,
-        mode: Mode,
-        grace: Duration,
-    ) -> Option<Option<Arc<LockConnection>>> {
-        if !matches!(self.slots.get(&attempt), Some(Slot::Begun)) {
-            return Some(None);
-        }
-
-        let family = advisory::family(attempt.key);
-        let available = self.connections.iter().filter(|entry| entry.is_available());
-        let chosen = match mode {
-            Mode::Wait => available.clone().find(|entry| entry.is_idle()),
-            Mode::Try => {
-                // Prefer a new session to a busy one, until there are `MAX_SHARED`.
-                let candidates =
-                    available.clone().filter(|entry| !entry.families.contains_key(&family));
-                candidates.min_by_key(|entry| entry.in_flight).filter(|entry| {
-                    entry.in_flight < GROW_THRESHOLD || available.count() >= MAX_SHARED
-                })
-            }
-        };
-
-        let connection = Arc::clone(&chosen?.connection);
-        let entry = self.entry(&connection)?;
-        entry.families.insert(family, grace);
-        entry.in_flight += 1;
-        entry.waiting_since = (mode == Mode::Wait).then(Instant::now);
-        self.slots.insert(attempt, Slot::Sent(Arc::clone(&connection)));
-        Some(Some(connection))
-    }
-
-    fn entry(&mut self, connection: &LockConnection) -> Option<&mut Entry> {
-        self.connections.iter_mut().find(|entry| entry.connection.id == connection.id)
-    }
-
-    /// Removes an attempt's slot. A request in flight may still be granted, and then releases the
-    /// lock. Until it has, the session is asked for no other lock of the family.
-    fn undo(&mut self, attempt: Attempt) -> Option<Slot> {
-        let slot = self.slots.remove(&attempt)?;
-        if let Slot::Sent(connection) | Slot::Undone(connection) = &slot {
-            self.slots.insert(attempt, Slot::Undone(Arc::clone(connection)));
-        }
-        Some(slot)
-    }
-
-    /// Records that the session does not hold the lock.
-    fn free(&mut self, connection: &LockConnection, key: Key) {
-        if let Some(entry) = self.entry(connection) {
-            entry.families.remove(&advisory::family(key));
-            entry.waiting_since = None;
-        }
-        self.trim(connection);
-    }
-
-    /// Closes a session that holds nothing, if it is broken or enough others are idle.
-    fn trim(&mut self, connection: &LockConnection) {
-        let idle = self.connections.iter().filter(|entry| entry.is_idle()).count();
-        if idle > MAX_IDLE || connection.session.is_broken() {
-            self.connections
-                .retain(|entry| entry.connection.id != connection.id || !entry.is_empty());
-        }
-    }
-
-    fn longest_grace(&mut self, connection: &LockConnection) -> Option<Duration> {
-        self.entry(connection)?.families.values().copied().max()
-    }
-
-    fn is_waiting(&self, connection: &LockConnection) -> bool {
-        self.connections
-            .iter()
-            .any(|entry| entry.connection.id == connection.id && entry.is_waiting())
-    }
-
-    /// Removes a session, and returns the holders to notify.
-    fn remove(&mut self, id: u64) -> Option<Vec<(Nonce, Notices)>> {
-        let index = self.connections.iter().position(|entry| entry.connection.id == id)?;
-        self.connections.remove(index);
-        let gone = self.slots.extract_if(|_, slot| match slot {
-            Slot::Held(Holding { connection, .. })
-            | Slot::Sent(connection)
-            | Slot::Undone(connection) => connection.id == id,
-            Slot::Begun => false,
-        });
-        let holders = gone.filter_map(|(attempt, slot)| match slot {
-            Slot::Held(holding) => Some((attempt.nonce, holding.notices)),
-            Slot::Begun | Slot::Sent(_) | Slot::Undone(_) => None,
-        });
-        Some(holders.collect())
-    }
-}
-
-impl Entry {
-    const fn is_waiting(&self) -> bool {
-        self.waiting_since.is_some()
-    }
-
-    fn is_available(&self) -> bool {
-        !self.is_waiting() && !self.connection.session.is_broken()
-    }
-
-    fn is_idle(&self) -> bool {
-        self.is_empty() && self.is_available()
-    }
-
-    fn is_empty(&self) -> bool {
-        self.families.is_empty() && self.in_flight == 0
     }
 }
 
