@@ -24,7 +24,7 @@ pub struct Attempt {
     /// Whether the call's time is up, so that this transaction only looks for the blocker.
     has_timed_out: bool,
     /// The statement that is in flight.
-    state: State,
+    pub(super) state: State,
     /// Whether the [`Opening`] includes the commit.
     commits_at_once: bool,
     transaction: TransactionId,
@@ -35,7 +35,7 @@ pub struct Attempt {
 
 /// The statement whose response is awaited.
 #[derive(Clone, Copy, Debug)]
-enum State {
+pub(super) enum State {
     FindTableBlocker,
     FindBlocker,
     SetIsolation,
@@ -54,7 +54,7 @@ enum State {
 
 /// Why a transaction ends before the block.
 #[derive(Clone, Copy, Debug)]
-enum Setback {
+pub(super) enum Setback {
     Retry(Progress),
     Fail(Error),
 }

@@ -22,6 +22,7 @@
 mod attempt;
 mod commit;
 mod error;
+mod portable;
 mod statements;
 
 use core::time::Duration;
@@ -29,6 +30,7 @@ use core::time::Duration;
 pub use attempt::Attempt;
 pub use commit::{COMMIT_UNKNOWN, Commits, leaves_commit_unknown};
 pub use error::{Blocker, Error, READER};
+pub use portable::PortableAttempt;
 pub use statements::{Dialect, Statement, Value};
 use tenure_core::Token;
 

@@ -109,6 +109,24 @@ pub(super) const LIMIT_MYSQL_WAIT: Statement<'_> =
 pub(super) const RESTORE_MYSQL_WAIT: Statement<'_> =
     Statement::plain(include_str!("mysql_restore_wait.sql"));
 
+/// Reads what [`LIMIT_MYSQL_WAIT`] would save in user variables.
+pub(super) const READ_MYSQL_WAITS: Statement<'_> = Statement::plain(
+    "SELECT @@session.innodb_lock_wait_timeout AS row_wait, @@session.lock_wait_timeout AS table_wait",
+);
+
+/// Has the effect of [`LIMIT_MYSQL_WAIT`], but saves nothing.
+pub(super) const SHORTEN_MYSQL_WAITS: Statement<'_> =
+    Statement::plain("SET SESSION innodb_lock_wait_timeout = 1, SESSION lock_wait_timeout = 1");
+
+pub(super) fn set_mysql_waits(row_seconds: u64, table_seconds: u64) -> Statement<'static> {
+    let text = "SET SESSION innodb_lock_wait_timeout = CAST($1 AS UNSIGNED), \
+        SESSION lock_wait_timeout = CAST($2 AS UNSIGNED)";
+    Statement::new(text, &[Value::Number(row_seconds), Value::Number(table_seconds)])
+}
+
+pub(super) const READ_MYSQL_INSERT_ID: Statement<'_> =
+    Statement::plain("SELECT LAST_INSERT_ID() AS highest");
+
 pub(super) const READ_SQLITE_WAIT: Statement<'_> = Statement::plain("PRAGMA busy_timeout");
 
 pub(super) const SET_SAVEPOINT: Statement<'_> = Statement::plain("SAVEPOINT tenure_fenced");
