@@ -40,21 +40,31 @@ impl OpenBlock {
         OPEN_BLOCKS.scope(blocks, block)
     }
 
-    /// Returns the open blocks that may block a call of `queue` for the fences `names`, from the
-    /// outermost to the innermost.
-    ///
-    /// Another lease's block does not count: it is a former holder's, which the call waits for.
+    /// Returns the open blocks that [may block](Self::may_block) a call, from the outermost to the
+    /// innermost.
     #[must_use]
     pub fn enclosing(queue: &FencedQueue, names: &[&[u8]]) -> Vec<Arc<Self>> {
         let mut blocks = open_blocks();
-        blocks.retain(|block| {
-            if block.queue.has_lease() && queue.has_lease() {
-                block.queue == *queue
-            } else {
-                block.names.iter().any(|name| names.contains(&&**name))
-            }
-        });
+        blocks.retain(|block| block.may_block(queue, names));
         blocks
+    }
+
+    /// Returns whether this block may block a call of `queue` for the fences `names`.
+    ///
+    /// Another lease's block does not count: it is a former holder's, which the call waits for.
+    #[must_use]
+    pub fn may_block(&self, queue: &FencedQueue, names: &[&[u8]]) -> bool {
+        if self.queue.has_lease() && queue.has_lease() {
+            self.queue == *queue
+        } else {
+            self.has_any(names)
+        }
+    }
+
+    /// Returns whether this block has checked one of the fences `names`.
+    #[must_use]
+    pub fn has_any(&self, names: &[&[u8]]) -> bool {
+        self.names.iter().any(|name| names.contains(&&**name))
     }
 }
 

@@ -79,6 +79,12 @@ impl FencedQueue {
         self.0.name.is_none()
     }
 
+    /// Returns a number that no other queue has while this one exists.
+    #[must_use]
+    pub fn id(&self) -> usize {
+        Arc::as_ptr(&self.0).addr()
+    }
+
     /// Returns the counter of the lease's commits.
     #[must_use]
     pub fn commits(&self) -> &CommitCounter {
@@ -127,6 +133,13 @@ impl Place {
             let guard = Arc::clone(&queue.0.turn).lock_owned().await;
             Turn { queue, _guard: guard }
         }
+    }
+
+    /// Takes the turn if it is free, for a caller that does the waiting itself.
+    #[must_use]
+    pub fn try_turn(&self) -> Option<Turn> {
+        let guard = Arc::clone(&self.queue.0.turn).try_lock_owned().ok()?;
+        Some(Turn { queue: self.queue.clone(), _guard: guard })
     }
 
     /// Returns how much longer the call may wait, in the queue or in the database.

@@ -128,7 +128,7 @@ pub(crate) unsafe fn acquire(
 }
 
 impl tenure_client_member {
-    fn access(&self) -> Result<Access> {
+    pub(crate) fn access(&self) -> Result<Access> {
         // The three fields are `shared`, `limit` (0 for none) and `slots_only`.
         match (self.shared != 0, self.limit, self.slots_only != 0) {
             (false, 0, false) => Ok(Access::Exclusive),
@@ -160,6 +160,8 @@ pub(crate) struct Attempt {
     grace: Duration,
     /// Likewise, the effective timeout of one request.
     attempt_timeout: Duration,
+    /// Likewise, the effective TTL.
+    ttl: Duration,
 }
 
 impl Attempt {
@@ -173,6 +175,7 @@ impl Attempt {
             failure: LastFailure::default(),
             grace: Duration::ZERO,
             attempt_timeout: Duration::ZERO,
+            ttl: Duration::ZERO,
         }
     }
 
@@ -201,6 +204,7 @@ impl Attempt {
         }
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
+        self.ttl = lock.config().term();
         Ok(lock)
     }
 
@@ -220,7 +224,8 @@ impl Attempt {
                 granted = grant => granted?,
             };
             let causes = Causes::new(self.failure, self.at_most, self.grace);
-            Ok(tenure_client_lease { id: Lease::insert(guard, due, causes, self.attempt_timeout) })
+            let id = Lease::insert(guard, due, causes, self.attempt_timeout, self.ttl);
+            Ok(tenure_client_lease { id })
         })
     }
 }

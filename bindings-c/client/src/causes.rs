@@ -37,6 +37,8 @@ pub(crate) struct Causes {
     failure: LastFailure,
     /// When the warning for `at_most` is due.
     limit_warning: Option<Instant>,
+    /// When `at_most` has passed.
+    limit: Option<Instant>,
 }
 
 impl Causes {
@@ -46,7 +48,13 @@ impl Causes {
         *locked(&failure.0) = None;
         // Half a grace period early, because the grant reaches the caller with a delay.
         let warning = at_most.map(|limit| limit.saturating_sub(grace + grace / 2));
-        Self { failure, limit_warning: warning.and_then(|delay| now().checked_add(delay)) }
+        let after = |delay| now().checked_add(delay);
+        Self { failure, limit_warning: warning.and_then(after), limit: at_most.and_then(after) }
+    }
+
+    /// Returns the time until `at_most` has passed, even if the lease is lost earlier.
+    pub(crate) fn time_to_limit(&self) -> Option<Duration> {
+        self.limit.map(|limit| limit.saturating_since(now()))
     }
 
     /// Returns the status for the grace period, with its likely cause.

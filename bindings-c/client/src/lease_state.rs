@@ -1,7 +1,7 @@
 //! The state behind a lease handle: its guard, its callbacks and the cause of its end.
 
 use std::{
-    sync::{Arc, PoisonError, RwLock, TryLockError},
+    sync::{Arc, OnceLock, PoisonError, RwLock, TryLockError},
     time::Duration,
 };
 
@@ -9,6 +9,7 @@ use tenure::{
     Due, Released,
     blocking::{Leadership, MultiGuard, Pending},
 };
+use tenure_support::fenced_queue::FencedQueue;
 
 use crate::{
     callbacks::Callbacks,
@@ -45,6 +46,9 @@ pub(crate) struct Lease {
     /// wait for them after the first has removed the lease.
     pub(crate) callbacks: Arc<Callbacks>,
     pub(crate) attempt_timeout: Duration,
+    pub(crate) ttl: Duration,
+    /// The lease's first fenced transaction creates it.
+    pub(crate) fenced_queue: OnceLock<FencedQueue>,
 }
 
 impl Object for Lease {
@@ -64,6 +68,7 @@ impl Lease {
         due: Option<Due>,
         causes: Causes,
         attempt_timeout: Duration,
+        ttl: Duration,
     ) -> u64 {
         handles::insert_with(|id| Self {
             id,
@@ -72,6 +77,8 @@ impl Lease {
             causes,
             callbacks: handles::beside(id),
             attempt_timeout,
+            ttl,
+            fenced_queue: OnceLock::new(),
         })
     }
 

@@ -12,6 +12,9 @@ mod ending;
 mod error;
 mod handles;
 mod lease_state;
+/// cbindgen:ignore
+#[doc(hidden)]
+pub mod stepper;
 mod thread;
 mod trigger;
 

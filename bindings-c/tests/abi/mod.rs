@@ -10,10 +10,14 @@ const RECORD: &str = "TENURE_RECORD";
 
 /// Fails if the crate's header `file` is not what cbindgen writes, and updates it.
 pub(crate) fn assert_up_to_date(file: &str) {
-    let header = generated();
+    assert_has_text(file, &generated());
+}
+
+/// Fails unless `file` has the text `header`, and updates it.
+pub(crate) fn assert_has_text(file: &str, header: &str) {
     let path = crate_folder().join(file);
     if header != fs::read_to_string(&path).unwrap_or_default() {
-        fs::write(&path, &header).unwrap();
+        fs::write(&path, header).unwrap();
         panic!("{file} was out of date and has been regenerated: review the changes");
     }
 }
@@ -63,7 +67,7 @@ pub(crate) fn record(name: &str, text: &str) {
 }
 
 /// Returns whether the declaration `old` still exists. An enum may gain values at its end.
-fn is_kept(old: &str, declared: &[String]) -> bool {
+pub(crate) fn is_kept(old: &str, declared: &[String]) -> bool {
     // A C program cannot refer to a parameter by its name, so this rename breaks none.
     let old = &*old.replace("uint64_t patience,", "uint64_t timeout,");
 
