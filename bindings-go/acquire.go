@@ -22,6 +22,14 @@ func (s *Store) Acquire(ctx context.Context, name string, options ...Option) (*L
 // calls never deadlock, whatever the order of their members. The one lease ends when any member's
 // does. A period belongs to the first member.
 func (s *Store) AcquireAll(ctx context.Context, members []Member, options ...Option) (*Lease, error) {
+	settings, err := newMultiSettings(members, options)
+	if err != nil {
+		return nil, err
+	}
+	return s.acquire(ctx, members, settings)
+}
+
+func newMultiSettings(members []Member, options []Option) (*settings, error) {
 	settings, err := newSettings(options)
 	switch {
 	case err != nil:
@@ -31,15 +39,14 @@ func (s *Store) AcquireAll(ctx context.Context, members []Member, options ...Opt
 	case settings.mode != Mode{}:
 		return nil, invalid("a multi-lock takes no mode as an option: set the Mode of each member")
 	}
-	return s.acquire(ctx, members, settings)
+	return settings, nil
 }
 
 func (s *Store) acquire(ctx context.Context, members []Member, settings *settings) (*Lease, error) {
-	for _, member := range members {
-		if err := member.Mode.check(); err != nil {
-			return nil, err
-		}
+	if err := checkModes(members); err != nil {
+		return nil, err
 	}
+	s.warnOfNesting(ctx, members)
 	granted := awaitGrant(ctx, settings, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
 		all := make([]C.tenure_client_member, len(members))
 		for i, member := range members {

@@ -34,6 +34,7 @@ func (s *Store) Campaign(ctx context.Context, name, value string, options ...Opt
 	case settings.schedule != nil:
 		return nil, invalid("an election takes no period")
 	}
+	s.warnOfNesting(ctx, []Member{{Name: name}})
 	granted := awaitGrant(ctx, settings, func(memory *arena, canceller C.tenure_client_canceller, done completion) status {
 		return C.tenure_client_campaign_async(s.handle, memory.text(name), size(name), memory.text(value), size(value),
 			settings.toC(memory, canceller), settings.timeout, done.callback, done.data)

@@ -20,6 +20,16 @@ var (
 	ErrLeaseLost = errors.New("tenure: the lease was lost")
 	// ErrStaleToken means that a fence has seen a later holder. Do not write, or use what was read.
 	ErrStaleToken = errors.New("tenure: the token is stale")
+	// ErrFenceTimeout means that another transaction kept the fence locked, so the block did not run.
+	ErrFenceTimeout = errors.New("tenure: timed out waiting for the fence")
+	// ErrFenceRefused means that a transaction cannot be fenced, so its block did not run: for example
+	// if it is nested in another, or its lock is a read lock.
+	ErrFenceRefused = errors.New("tenure: the transaction cannot be fenced")
+	// ErrNotCommitted means that the block returned nil, but its transaction had failed or ended.
+	ErrNotCommitted = errors.New("tenure: the fenced transaction ended before its commit")
+	// ErrCommitUnknown means that the server or the connection failed during the commit, which may have
+	// taken effect. Read the data before you repeat the work.
+	ErrCommitUnknown = errors.New("tenure: the outcome of the commit is unknown")
 	// ErrUnconfirmed means that the store did not confirm a release. No loss is known, but the lock
 	// may stay taken until its TTL has passed.
 	ErrUnconfirmed = errors.New("tenure: the release is not confirmed")
@@ -82,10 +92,11 @@ var kinds = map[status]error{
 type Error struct {
 	kind          error
 	message, code string
+	commits       *commitTally // nil unless the error reports the end of a lease.
 }
 
 // Error returns what failed, and why.
-func (e *Error) Error() string { return "tenure: " + e.message }
+func (e *Error) Error() string { return "tenure: " + e.message + e.commits.read().clause() }
 
 // Code returns the server's own code, such as "WRONGPASS" or "28P01", or "" if it gave none.
 func (e *Error) Code() string { return e.code }

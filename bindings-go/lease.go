@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,12 @@ type Lease struct {
 	holdings   []Holding
 	start, end time.Time
 	leads      bool
+	commits    commitTally
+
+	// These tell a nested acquire what the lease excludes.
+	address            addressHash
+	members            []Member
+	hasWarnedOfNesting atomic.Bool
 
 	// mu guards the context, which With replaces before the work starts, and the reason to stop.
 	mu      sync.Mutex
@@ -64,7 +71,9 @@ func (s *Store) newLease(ctx context.Context, granted result, members []Member, 
 		return nil, explainClosed(granted.err, errStoreClosed)
 	}
 	l := &Lease{handle: granted.lease, threads: s.threads, lost: make(chan struct{}), ended: make(chan struct{})}
-	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.address = s.address
+	l.members = slices.Clone(members)
+	l.ctx, l.cancel = context.WithCancelCause(l.enclose(context.WithoutCancel(ctx)))
 	err := l.readHoldings(members)
 	if err == nil && scheduled {
 		err = l.readPeriod()
@@ -82,7 +91,7 @@ func (s *Store) newLease(ctx context.Context, granted result, members []Member, 
 	})
 	stopWatchdog.add(l)
 	go func() {
-		l.stop(explainClosed((<-stopping).err, errReleased))
+		l.stop(l.explain((<-stopping).err))
 		stopWatchdog.remove(l)
 	}()
 	return l, nil
@@ -114,7 +123,15 @@ func (l *Lease) readPeriod() error {
 	return err
 }
 
-func (l *Lease) call(f cFunc) error { return explainClosed(call(f), errReleased) }
+func (l *Lease) call(f cFunc) error { return l.explain(call(f)) }
+
+// explain adds what the lease knows to a new error of the C library.
+func (l *Lease) explain(err error) error {
+	if failure, ok := err.(*Error); ok && (failure.kind == ErrStopping || failure.kind == ErrLeaseLost) {
+		failure.commits = &l.commits
+	}
+	return explainClosed(err, errReleased)
+}
 
 // Token returns the fencing token, which stays the same for the whole lease and after its end. Send
 // it with every write. It is below 2^63, so it fits an SQL bigint.

@@ -40,10 +40,31 @@ func (m Mode) check() error {
 	return nil
 }
 
+// excludes returns whether one holder in this mode leaves no room for another in the mode other.
+func (m Mode) excludes(other Mode) bool {
+	switch {
+	case m.permit && other.permit:
+		return m.limit == 1 && other.limit == 1
+	case m.slotsOnly || other.slotsOnly:
+		return false
+	default:
+		return m == Mode{} || other == Mode{}
+	}
+}
+
 // A Member is one of the locks of [Store.WithAll] or [Store.AcquireAll].
 type Member struct {
 	Name string
 	Mode Mode
+}
+
+func checkModes(members []Member) error {
+	for _, member := range members {
+		if err := member.Mode.check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m Member) toC(memory *arena) C.tenure_client_member {

@@ -49,7 +49,7 @@ func (l *Lease) finish(release func(*arena, completion) status, cancelled error)
 		<-l.ended
 		return errReleased
 	}
-	l.endErr = (<-start(release)).err
+	l.endErr = l.explain((<-start(release)).err)
 	if cancelled != nil && l.logUnconfirmed(l.endErr) == nil {
 		l.endErr = cancelled
 	}

@@ -25,7 +25,7 @@ func (l *Lease) bind(parent context.Context) context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.caller = parent
-	l.ctx, l.cancel = context.WithCancelCause(parent)
+	l.ctx, l.cancel = context.WithCancelCause(l.enclose(parent))
 	if l.stopped != nil {
 		l.cancel(l.stopped)
 	}
@@ -90,7 +90,7 @@ func (l *Lease) WaitLost(ctx context.Context) error {
 			return C.tenure_client_wait_lost_async(l.handle, done.callback, done.data)
 		})
 		go func() {
-			l.lossErr = explainClosed((<-lost).err, errReleased)
+			l.lossErr = l.explain((<-lost).err)
 			l.stop(l.lossErr)
 			close(l.lost)
 		}()

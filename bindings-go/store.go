@@ -3,7 +3,10 @@ package tenure
 // #include <tenure_client.h>
 import "C"
 
-import "context"
+import (
+	"context"
+	"crypto/sha256"
+)
 
 // A Store is a connection to the place where locks are kept. Open one with [Connect], and share it
 // between all goroutines and locks.
@@ -15,9 +18,13 @@ import "context"
 type Store struct {
 	handle     C.tenure_client_store
 	guarantees Guarantees
+	address    addressHash
 	// Each store has its own, so that a frozen server does not delay requests to the others.
 	threads limiter
 }
+
+// An addressHash identifies a store's URL, without its password.
+type addressHash [sha256.Size]byte
 
 var (
 	errStoreClosed = newError(ErrClosed, "the store is closed")
@@ -43,7 +50,7 @@ func Connect(ctx context.Context, url string) (*Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		store := &Store{handle: handle, threads: newLimiter()}
+		store := &Store{handle: handle, address: sha256.Sum256([]byte(url)), threads: newLimiter()}
 		if inBubble() {
 			store.threads = connecting // The store may outlive the bubble, and its channels cannot.
 		}

@@ -74,7 +74,7 @@ func (w *watchdog) tick() {
 		l := key.(*Lease)
 		// Not l.Check, whose limiter can be full of preempted goroutines.
 		err := invoke(func(*arena) status { return C.tenure_client_wait_stopping(l.handle, 0) })
-		if l.stop(explainClosed(err, errReleased)) != nil {
+		if l.stop(l.explain(err)) != nil {
 			w.leases.Delete(l)
 		}
 		return true
