@@ -5,7 +5,10 @@ use std::{fs, path::Path, process::Command};
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
-use super::{newcomer, workplace::WorkFolder};
+use super::{
+    go_toolchain::{SOURCE, WORK_FOLDER, in_module, tool},
+    newcomer,
+};
 use crate::{
     c,
     jobs::{Harness, Job, Queues},
@@ -13,9 +16,6 @@ use crate::{
     setup,
     shell::{command, output, root, run},
 };
-
-const SOURCE: &str = "bindings-go";
-const WORK_FOLDER: WorkFolder = WorkFolder("go");
 
 pub(crate) fn build(report: &mut Report) {
     report.step("go: the C client and the command", || WORK_FOLDER.prepare());
@@ -140,18 +140,4 @@ pub(crate) fn record(release: &Path) -> Result<()> {
     WORK_FOLDER.prepare()?;
     let test = ["test", "-race", "-count=1", "-run=ReleasedAPI", "."];
     run(tool("go")?.args(test).env("TENURE_RECORD", release))
-}
-
-/// Returns a program of the toolchain, in the module's folder and without access to the network.
-fn tool(name: &str) -> Result<Command> {
-    Ok(in_module(&setup::GO.program()?.with_file_name(name)))
-}
-
-/// Returns a command that runs in the module's folder, with cgo and without downloads.
-fn in_module(program: &Path) -> Command {
-    let mut tool = WORK_FOLDER.command(program);
-    tool.current_dir(root().join(SOURCE)).env("GOCACHE", WORK_FOLDER.path("cache"));
-    tool.envs([("CC", "gcc"), ("CGO_ENABLED", "1"), ("GOFLAGS", "-buildvcs=false")]);
-    tool.envs([("GOPROXY", "off"), ("GOTOOLCHAIN", "local")]).env_remove("GOROOT");
-    tool
 }

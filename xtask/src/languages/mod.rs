@@ -2,5 +2,6 @@
 
 pub(crate) mod dotnet;
 pub(crate) mod go;
+mod go_toolchain;
 pub(crate) mod newcomer;
 mod workplace;
