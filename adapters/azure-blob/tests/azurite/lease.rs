@@ -139,7 +139,8 @@ async fn an_overwritten_blob_without_a_counter_is_not_granted() {
     let permanent = Failure::Refused { permanent: true, retry_after: None };
     assert_eq!(reason, DenyReason::Failed(permanent));
     let error = execute(&store, &lock, acquire(2)).await.unwrap_err().to_string();
-    assert!(error.contains("32 zeros"), "{error}");
+    let (first_cause, _) = error.split_once("allow reads").unwrap();
+    assert!(first_cause.contains("an upload") && first_cause.contains("32 zeros"), "{error}");
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
 
     // Restoring the counter, with a nonce of 32 zeros and the last token, repairs the lock.

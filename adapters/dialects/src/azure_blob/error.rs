@@ -74,9 +74,9 @@ impl fmt::Display for DialectError {
             }
             Self::NoContainer => "the container does not exist: create it with `tenure store init`",
             Self::NoToken => {
-                "cannot read the token counter, the blob's metadata item tenure1: allow reads and, \
-                 for browsers, expose x-ms-* and etag in the CORS rule; if the item was lost, set \
-                 it to 32 zeros, a colon and the highest token ever issued"
+                "cannot read the token counter, the blob's metadata item tenure1: an upload to the \
+                 blob erases it, so set it to 32 zeros, a colon and the highest token ever issued; \
+                 if it exists, allow reads and, for browsers, expose x-ms-* and etag in the CORS rule"
             }
             Self::InvalidName => "the storage account rejects the name of the container or blob",
             Self::HiddenHeaders => "response headers are hidden: expose x-ms-* in the CORS rule",
