@@ -9,7 +9,8 @@
 //
 // The lease is renewed in the background. If that fails, the work's context is cancelled before
 // another client can get the lock, and [context.Cause] says why. A process can be paused between a
-// check and a write, so send the token with every write and let the resource reject stale ones.
+// check and a write, so write to a database with [Store.Fenced]. Send the token to any other resource,
+// and let that reject stale ones.
 //
 // All types are safe for concurrent use, and goroutines that wait for a lock hold no threads. Names
 // and values can contain any bytes. Durations are rounded down to milliseconds.

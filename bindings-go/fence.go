@@ -19,7 +19,8 @@ func (l *Lease) InstallFence(ctx context.Context) error {
 }
 
 // CheckFence returns [ErrStaleToken] if the same fence has seen a later holder. One can still get in
-// between this check and a write; only a check in the write's own transaction prevents that.
+// between this check and a write; only a check in the write's own transaction prevents that, as in
+// [Lease.Fenced].
 func (l *Lease) CheckFence(ctx context.Context) error {
 	return l.request(ctx, func(*arena) status { return C.tenure_client_check_fence(l.handle) })
 }
@@ -44,7 +45,7 @@ func (l *Lease) request(ctx context.Context, f cFunc) error {
 // and raises the fence to it. It returns [ErrStaleToken] if the fence has seen a later reader or writer.
 //
 // A check and a later write are not atomic: a later holder can still get in between them. Only a check
-// in the write's own transaction prevents that.
+// in the write's own transaction prevents that, so use [Fenced] for data in a database.
 func (s *Store) FenceAdmit(ctx context.Context, resource string, token uint64) error {
 	return s.request(ctx, func(memory *arena) status {
 		return C.tenure_client_fence_admit(s.handle, memory.text(resource), size(resource), C.uint64_t(token))

@@ -21,6 +21,8 @@ import (
 // release that the store does not confirm is only logged. Apart from context.Canceled, the work's
 // own error is kept for [errors.Is].
 //
+// Locks are not re-entrant. If ctx comes from a holder of the same lock, With logs a warning and waits.
+//
 // A job with a period is recorded if work returns nil and its context was not cancelled. If work
 // calls [Lease.Release] itself, nothing is recorded.
 func (s *Store) With(ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option) error {

@@ -66,6 +66,11 @@ fn oxlint(programs: PathBuf) -> Result<()> {
 }
 
 fn ruff(python: PathBuf) -> Result<()> {
+    for tool in [&["ruff", "check"][..], &["ruff", "format", "--check"]] {
+        let mut ruff = command(&python);
+        ruff.current_dir(root().join("bindings-python")).arg("-m").args(tool);
+        run(ruff.args(["--config", "pyproject.toml", "../bindings-go/_databases"]))?;
+    }
     on_python_sources(&python, &["ruff", "check"], "--config")?;
     on_python_sources(&python, &["ruff", "format", "--check"], "--config")
 }

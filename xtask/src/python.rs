@@ -69,8 +69,13 @@ pub(crate) fn program(script: &Path) -> Result<Command> {
 /// Returns the command that runs `script` with the package as it was last built.
 pub(crate) fn built_program(script: &str) -> Result<Command> {
     let mut python = command(setup::python()?);
-    python.arg(script).env("PYTHONPATH", target().join(DEBUG_PACKAGE));
+    python.arg(script).env("PYTHONPATH", built_package());
     Ok(python)
+}
+
+/// Returns the folder from which to import the package as it was last built.
+pub(crate) fn built_package() -> PathBuf {
+    target().join(DEBUG_PACKAGE)
 }
 
 /// Writes the package's public names and signatures into the file `listing`.
@@ -103,7 +108,7 @@ fn wheel() -> Result<PathBuf> {
 
 /// Puts the Python files and the debug library together, and returns the folder to import from.
 /// Unlike maturin, this reuses the dependencies that the other tests have built.
-fn debug_package() -> Result<PathBuf> {
+pub(crate) fn debug_package() -> Result<PathBuf> {
     let mut build = cargo(["build", "--quiet", "--locked", "--lib"]);
     build.args(shell::selection(&["--package=tenure-python".into()]));
     if shell::is_build_shared() {

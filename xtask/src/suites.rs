@@ -203,7 +203,7 @@ const LONG: [(&str, Steps); 31] = [
     ("firefox", |report, _| wasm::firefox_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| dist::nuget::install_step(report)),
-    ("go", |report, _| go::install_step(report)),
+    ("go", |report, _| go::long_steps(report)),
     ("drivers", |report, _| drivers::long_steps(report)),
     ("dist", |report, _| dist::steps(report)),
     ("portability", |report, _| {

@@ -1,45 +1,22 @@
-// Package postgres shows a PostgreSQL write that is fenced in its own transaction. It works with any
-// driver for database/sql, and the lock can be in any store.
+// Package postgres shows fenced transactions in PostgreSQL: under a lock, and in a service that
+// receives tokens. The lock can be in any store.
 //
-// Run [tenure.InitStore] once on the database that has the data, to create tenure_admit.
+// Run [tenure.InitStore] once on the database that has the data, to create the table of fences.
 package postgres
 
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 
 	"tenure"
 )
 
-// Pay marks an order as paid. It fails with [tenure.ErrStaleToken], and writes nothing, if a later
-// holder of the order's lock has reached the database first.
+// Pay marks an order as paid. It returns nil only if that has committed, and it can be repeated after
+// any error but [tenure.ErrCommitUnknown].
 func Pay(ctx context.Context, store *tenure.Store, db *sql.DB, order int64) error {
-	name := fmt.Sprintf("order:%d", order)
-	return store.With(ctx, name, func(ctx context.Context, lease *tenure.Lease) error {
-		tx, err := db.BeginTx(ctx, nil)
-		if err != nil {
-			return err
-		}
-		defer tx.Rollback()
-
-		// This locks the fence's row until the commit, so no later holder can get in between.
-		if _, err := tx.ExecContext(ctx, "SELECT tenure_admit($1, $2)", name, int64(lease.Token())); err != nil {
-			return markStale(err)
-		}
-		if _, err := tx.ExecContext(ctx, "UPDATE orders SET paid = due WHERE id = $1", order); err != nil {
-			return err
-		}
-		return tx.Commit()
-	})
-}
-
-// markStale recognises the SQLSTATE of a stale token, if the driver's errors have an SQLState method.
-func markStale(err error) error {
-	var server interface{ SQLState() string }
-	if errors.As(err, &server) && server.SQLState() == "TN001" {
-		return fmt.Errorf("%w: %w", tenure.ErrStaleToken, err)
-	}
-	return err
+	return store.Fenced(ctx, fmt.Sprintf("order:%d", order), tenure.Postgres(db, func(ctx context.Context, tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, "UPDATE orders SET paid = due WHERE id = $1", order)
+		return err
+	}))
 }

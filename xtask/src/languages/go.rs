@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 use super::{
+    go_databases,
     go_toolchain::{SOURCE, WORK_FOLDER, in_module, tool},
     newcomer,
 };
@@ -41,6 +42,7 @@ pub(crate) fn build(report: &mut Report) {
             .arg(WORK_FOLDER.path("hold"))
             .arg("./examples/hold"))
     });
+    report.step("go: the tests for databases", go_databases::build);
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
@@ -71,6 +73,7 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
             queues.alone.push(job("the number of threads", format!("-test.run={alone}")));
         }
     }
+    go_databases::tests(queues);
     c::add_programs(queues, "go");
     Ok(())
 }
@@ -88,8 +91,14 @@ pub(crate) fn program(source: &Path) -> Result<Command> {
     Ok(WORK_FOLDER.command(WORK_FOLDER.path("program")))
 }
 
+/// Runs the part `go` of the long suite.
+pub(crate) fn long_steps(report: &mut Report) {
+    go_databases::long_steps(report);
+    install_step(report);
+}
+
 /// Follows the README in a new module outside the checkout.
-pub(crate) fn install_step(report: &mut Report) {
+fn install_step(report: &mut Report) {
     report.step("go: the README's example in a new module", || {
         WORK_FOLDER.prepare()?;
         let outside = new_module()?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod dotnet;
 pub(crate) mod go;
+mod go_databases;
 mod go_toolchain;
 pub(crate) mod newcomer;
 mod workplace;

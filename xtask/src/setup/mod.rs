@@ -149,7 +149,9 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         ],
         "c-kit" => vec![Need::PortableRust],
         "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
-        "go" => vec![System(REDIS), System(system::CGO), Need::Sdk(GO)],
+        "go" => {
+            all(&["python"], &[System(system::CGO), System(system::GO_DRIVERS), Need::Sdk(GO)])?
+        }
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
         "linters" => vec![
             System(NODE),

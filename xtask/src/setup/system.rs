@@ -84,6 +84,18 @@ pub(super) const WINE: &[Package] = &[
 ];
 pub(super) const CGO: &[Package] =
     &[("gcc", Runs("gcc", VERSION)), ("pkg-config", Runs("pkg-config", VERSION))];
+pub(super) const GO_DRIVERS: &[Package] = &[
+    ("golang-github-lib-pq-dev", File("/usr/share/gocode/src/github.com/lib/pq")),
+    ("golang-github-jackc-pgx-v4-dev", File("/usr/share/gocode/src/github.com/jackc/pgx/v4")),
+    (
+        "golang-github-go-sql-driver-mysql-dev",
+        File("/usr/share/gocode/src/github.com/go-sql-driver"),
+    ),
+    (
+        "golang-github-mattn-go-sqlite3-dev",
+        File("/usr/share/gocode/src/github.com/mattn/go-sqlite3"),
+    ),
+];
 pub(super) const C_TOOLS: &[Package] = &[
     ("g++", Runs("g++", VERSION)),
     ("clang", Runs("clang", VERSION)),
