@@ -50,7 +50,8 @@ internal sealed class MissingAwaitAnalyzer : DiagnosticAnalyzer
         IAwaitOperation or IFieldReferenceOperation or IPropertyReferenceOperation or IConversionOperation => null,
         { Type: INamedTypeSymbol { Arity: 1 } type } when IsTask(type) && IsLease(type.TypeArguments[0]) =>
             "write 'await using (await ...)' or 'await using var lease = await ...'",
-        IInvocationOperation { TargetMethod: { Name: "RunAsync" or "RunWithResultAsync", ContainingAssembly.Name: "Tenure" } method } =>
+        IInvocationOperation { TargetMethod: { ContainingAssembly.Name: "Tenure" } method }
+            when method.Name is "RunAsync" or "RunWithResultAsync" or "FencedAsync" =>
             $"await {method.Name}, and put the work in its callback",
         _ => null,
     };

@@ -6,7 +6,7 @@ namespace Tenure;
 /// A lock, read lock, semaphore or multi-lock in a store. Any number of tasks can use one object at once. It is not
 /// re-entrant: two tasks exclude each other just as two processes do.
 /// </summary>
-public sealed class DistributedLock
+public sealed partial class DistributedLock
 {
     private readonly LockStore store;
     private readonly LockMember[] members;
@@ -33,7 +33,7 @@ public sealed class DistributedLock
     /// <exception cref="AlreadyDoneException">The lock has a schedule, and its job is not due.</exception>
     /// <exception cref="JobSkippedException">The job is not due, but may not have run in this period.</exception>
     public async Task<Lease> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Hold(await acquirer.WaitAsync(Start, timeout, blocking: false, cancellationToken).ConfigureAwait(false), cancellationToken);
+        Hold(await WaitAsync(timeout, blocking: false, cancellationToken).ConfigureAwait(false), cancellationToken);
 
     /// <summary>Acquires the lock if it is free, and returns null if it is held. Errors are thrown.</summary>
     public Task<Lease?> TryAcquireAsync(CancellationToken cancellationToken) => TryAcquireAsync(TimeSpan.Zero, cancellationToken);
@@ -44,7 +44,7 @@ public sealed class DistributedLock
     /// </summary>
     public async Task<Lease?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = await acquirer.WaitAsync(Start, timeout, blocking: false, cancellationToken).ConfigureAwait(false);
+        var outcome = await WaitAsync(timeout, blocking: false, cancellationToken).ConfigureAwait(false);
         return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
     }
 
@@ -97,19 +97,22 @@ public sealed class DistributedLock
     }
 
     private Outcome Wait(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        acquirer.WaitAsync(Start, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
+        WaitAsync(timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
 
-    private Lease Hold(Outcome outcome, CancellationToken cancellationToken) => new(
-        outcome.OrThrow(cancellationToken).Lease, members.Select(member => member.Name), schedule is not null, store.Workers);
+    private Task<Outcome> WaitAsync(TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
+    {
+        NestedLocks.Check(store, members);
+        return acquirer.WaitAsync(Start, timeout, blocking, cancellationToken);
+    }
+
+    private Lease Hold(Outcome outcome, CancellationToken cancellationToken) =>
+        new(outcome.OrThrow(cancellationToken).Lease, store, members, schedule is not null);
 
     private unsafe Status Start(NativeOptions options, long timeoutMs, nint completion, nint data)
     {
-        // The extra byte gives an empty name an address.
-        fixed (byte* names = (byte[])[.. members.SelectMany(member => member.Bytes), 0])
+        fixed (byte* names = LockMember.JoinNames(members))
         {
-            var native = new NativeMember[members.Length];
-            for (int index = 0, offset = 0; index < members.Length; offset += members[index++].Bytes.Length)
-                native[index] = members[index].ToNative((nint)(names + offset));
+            var native = LockMember.ToNative(members, (nint)names);
             return Native.tenure_client_acquire_async(
                 store.Handle, native, (nuint)native.Length, schedule, options, timeoutMs, completion, data);
         }

@@ -121,6 +121,7 @@ public sealed class Election
     private Task<Outcome> WaitAsync(string value, TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
     {
         var bytes = Arguments.Bytes(value);
+        NestedLocks.Check(store, [LockMember.Exclusive(Name)]);
         return acquirer.WaitAsync(
             (options, timeoutMs, completion, data) => Native.tenure_client_campaign_async(
                 store.Handle, name, (nuint)name.Length, bytes, (nuint)bytes.Length, options, timeoutMs, completion, data),
@@ -130,5 +131,5 @@ public sealed class Election
     }
 
     private Leadership Hold(Outcome outcome, CancellationToken cancellationToken) =>
-        new(outcome.OrThrow(cancellationToken).Lease, Name, store.Workers);
+        new(outcome.OrThrow(cancellationToken).Lease, store, Name);
 }

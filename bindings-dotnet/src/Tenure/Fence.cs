@@ -5,9 +5,9 @@ namespace Tenure;
 /// <summary>A fence in a store, for a service that receives tokens in its requests.</summary>
 /// <remarks>
 /// A check and a later write are not atomic: a later holder can still get in between them. Only a check in the
-/// write's own transaction prevents that.
+/// write's own transaction prevents that, so for data in an SQL database use <c>Fence.FencedAsync</c>.
 /// </remarks>
-public sealed class Fence
+public sealed partial class Fence
 {
     private readonly LockStore store;
     private readonly byte[] name;

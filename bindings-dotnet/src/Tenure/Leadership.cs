@@ -5,8 +5,8 @@ namespace Tenure;
 /// <summary>The lease of an election's leader. Release it to resign.</summary>
 public sealed class Leadership : Lease
 {
-    internal Leadership(nint id, string name, Workers workers)
-        : base(id, [name], scheduled: false, workers)
+    internal Leadership(nint id, LockStore store, string name)
+        : base(id, store, [LockMember.Exclusive(name)], scheduled: false)
     {
     }
 
@@ -14,6 +14,6 @@ public sealed class Leadership : Lease
     public void Proclaim(string value)
     {
         var bytes = Arguments.Bytes(value);
-        Outcome.Check(Native.tenure_client_proclaim(Handle, bytes, (nuint)bytes.Length));
+        Check(Native.tenure_client_proclaim(Handle, bytes, (nuint)bytes.Length));
     }
 }

@@ -1,3 +1,4 @@
+using Tenure.Fenced;
 using Tenure.Interop;
 
 namespace Tenure;
@@ -7,14 +8,13 @@ namespace Tenure;
 /// Garbage collection never releases a lease, because work that has only its tokens may still be running. A lease that is not
 /// disposed of is held until the process ends, and then expires. An exit waits briefly for releases that have begun.
 /// </remarks>
-public class Lease : IAsyncDisposable, IDisposable
+public partial class Lease : IAsyncDisposable, IDisposable
 {
     private const int CallbackTimeoutMs = 5000, QuickCallbacksMs = 10;
 
     private readonly Signal stopping = new();
     private readonly Signal lost;
     private readonly LeaseHandle handle;
-    private readonly Workers workers;
 
     // Guards the fields below it.
     private readonly object gate = new();
@@ -23,12 +23,13 @@ public class Lease : IAsyncDisposable, IDisposable
     private Task? ended;
     private Exception? causeAtEnd;
 
-    internal Lease(nint id, IEnumerable<string> names, bool scheduled, Workers workers)
+    internal Lease(nint id, LockStore store, LockMember[] members, bool scheduled)
     {
         handle = new(id);
         lost = new(stopping);
-        this.workers = workers;
-        Holdings = Array.AsReadOnly(names.Select(ReadHolding).ToArray());
+        Store = store;
+        Members = members;
+        Holdings = Array.AsReadOnly(members.Select(ReadHolding).ToArray());
         if (scheduled)
         {
             Outcome.Check(Native.tenure_client_get_period(handle, out var start, out var end));
@@ -87,6 +88,15 @@ public class Lease : IAsyncDisposable, IDisposable
         }
     }
 
+    internal LockStore Store { get; }
+
+    internal LockMember[] Members { get; }
+
+    internal Tally Tally { get; } = new();
+
+    /// <summary>The number of the handle. The library rejects it once the lease is released.</summary>
+    internal nint Id => Handle.DangerousGetHandle();
+
     internal bool HasEnded => Volatile.Read(ref ended) is not null;
 
     private protected LeaseHandle Handle => HasEnded ? throw Ended() : handle;
@@ -117,7 +127,7 @@ public class Lease : IAsyncDisposable, IDisposable
     public void ThrowIfLost()
     {
         lock (gate)
-            Outcome.Check(Native.tenure_client_held(Handle, out _));
+            Check(Native.tenure_client_held(Handle, out _));
     }
 
     /// <summary>
@@ -126,7 +136,7 @@ public class Lease : IAsyncDisposable, IDisposable
     /// </summary>
     /// <exception cref="StaleTokenException">A later holder has installed its own.</exception>
     public Task InstallFenceAsync(CancellationToken cancellationToken = default) =>
-        workers.CheckAsync(() => Block(Native.tenure_client_install_fence), cancellationToken);
+        AskAsync(Native.tenure_client_install_fence, cancellationToken);
 
     /// <summary>
     /// Checks the same fences. A later holder can still get in between this check and a write; only a check in the write's own
@@ -134,7 +144,7 @@ public class Lease : IAsyncDisposable, IDisposable
     /// </summary>
     /// <exception cref="StaleTokenException">A fence has seen a later holder.</exception>
     public Task CheckFenceAsync(CancellationToken cancellationToken = default) =>
-        workers.CheckAsync(() => Block(Native.tenure_client_check_fence), cancellationToken);
+        AskAsync(Native.tenure_client_check_fence, cancellationToken);
 
     /// <summary>
     /// Stops renewing the lease, and leaves it in the store for the owner of the ticket. After an exception the lease is
@@ -142,7 +152,7 @@ public class Lease : IAsyncDisposable, IDisposable
     /// </summary>
     /// <exception cref="UnsupportedFeatureException">This is not a plain exclusive lock on a store with tickets.</exception>
     /// <exception cref="StoreUnreachableException">The last renewal failed or was not answered.</exception>
-    public Task<Ticket> DetachAsync() => workers.RunAsync(() => Block(Detach), CancellationToken.None);
+    public Task<Ticket> DetachAsync() => Store.Workers.RunAsync(() => Block(Detach), CancellationToken.None);
 
     /// <summary>
     /// Cancels <see cref="Stopping"/>, releases the lease, and waits for the store for at most 5 s, or the timeout of one request
@@ -207,21 +217,28 @@ public class Lease : IAsyncDisposable, IDisposable
             if (HasEnded)
                 return causeAtEnd;
             var status = Native.tenure_client_wait_stopping(handle, 0);
-            return status == Status.Ok ? null : Outcome.LastError(status).ToException();
+            return status == Status.Ok ? null : Tally.Add(Outcome.LastError(status).ToException());
         }
     }
 
+    /// <summary>Like <see cref="Outcome.Check"/>, for a call that can report the loss of this lease.</summary>
+    private protected Status Check(Status status) =>
+        status == Status.Ok ? status : throw Tally.Add(Outcome.LastError(status).ToException());
+
     private static ObjectDisposedException Ended() => new(nameof(Lease), "The lease was released or detached.");
 
-    private Holding ReadHolding(string name, int index)
+    private Holding ReadHolding(LockMember member, int index)
     {
         Outcome.Check(Native.tenure_client_get_holding(handle, (nuint)index, out var holding));
-        return new(name, holding);
+        return new(member.Name, holding);
     }
 
     private OperationCanceledException? GetCancellation() => callersToken.IsCancellationRequested ? new(Stopping) : null;
 
     private void OnEnd(Outcome outcome) => (outcome.Status == Status.LeaseLost ? lost : stopping).BeginRaise();
+
+    private Task AskAsync(Func<LeaseHandle, Status> ask, CancellationToken cancellationToken) =>
+        Store.Workers.CheckAsync(() => Check(Block(ask)), cancellationToken);
 
     /// <summary>Makes a call that a release must await, because the library would block the releasing thread for it.</summary>
     private T Block<T>(Func<LeaseHandle, T> call)
@@ -247,7 +264,7 @@ public class Lease : IAsyncDisposable, IDisposable
 
     private Ticket Detach(LeaseHandle lease)
     {
-        Outcome.Check(Native.tenure_client_detach(lease, out var ticket));
+        Check(Native.tenure_client_detach(lease, out var ticket));
         lock (gate)
             ended ??= Task.CompletedTask;
         lease.SetHandleAsInvalid();
@@ -319,11 +336,12 @@ public class Lease : IAsyncDisposable, IDisposable
             handle.SetHandleAsInvalid();
             var outcome = await Waits.ResultAsync(ending.Task, blocking).ConfigureAwait(false);
             if (outcome.Status is not (Status.Ok or Status.Unconfirmed))
-                throw outcome.ToException();
+                throw Tally.Add(outcome.ToException());
             return cancellation is null ? outcome.Status == Status.Ok : throw cancellation;
         }
         finally
         {
+            Tally.UpdateAll();
             handle.Dispose();
             finished.TrySetResult();
         }

@@ -19,6 +19,10 @@ public sealed class LockMember
 
     internal byte[] Bytes { get; }
 
+    private bool IsPermit => mode.Limit != 0;
+
+    private bool IsExclusive => mode.Shared == 0 && !IsPermit;
+
     /// <summary>An exclusive lock, as from <see cref="LockStore.Lock"/>.</summary>
     public static LockMember Exclusive(string name) => new(name, default);
 
@@ -32,5 +36,31 @@ public sealed class LockMember
         return new(name, new() { Limit = (uint)limit, SlotsOnly = slotsOnly ? 1u : 0u });
     }
 
-    internal NativeMember ToNative(nint name) => mode with { Name = name, NameLength = (nuint)Bytes.Length };
+    /// <summary>Returns the names without separators. An extra byte gives an empty name an address.</summary>
+    internal static byte[] JoinNames(LockMember[] members) => [.. members.SelectMany(member => member.Bytes), 0];
+
+    /// <summary>Takes the address of the pinned result of <see cref="JoinNames"/>.</summary>
+    internal static NativeMember[] ToNative(LockMember[] members, nint names)
+    {
+        var native = new NativeMember[members.Length];
+        for (var index = 0; index < members.Length; index++)
+        {
+            var length = members[index].Bytes.Length;
+            native[index] = members[index].mode with { Name = names, NameLength = (nuint)length };
+            names += length;
+        }
+        return native;
+    }
+
+    /// <summary>Whether this cannot be acquired while the other is held, even if nobody else holds anything.</summary>
+    internal bool WaitsFor(LockMember held)
+    {
+        if (Name != held.Name)
+            return false;
+        if (IsPermit && held.IsPermit)
+            return mode.Limit == 1;
+        if (mode.SlotsOnly != 0 || held.mode.SlotsOnly != 0)
+            return false;
+        return IsExclusive || held.IsExclusive;
+    }
 }

@@ -6,6 +6,7 @@ internal static class Scope
     public static async Task RunAsync<T>(T lease, Func<T, CancellationToken, Task> work, CancellationToken cancellationToken)
         where T : Lease
     {
+        NestedLocks.Enter(lease);
         try
         {
             using (lease.StopOn(cancellationToken))
@@ -34,6 +35,10 @@ internal static class Scope
         {
             await lease.EndOnceAsync(complete: false).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
+        }
+        finally
+        {
+            lease.Tally.UpdateAll();
         }
     }
 

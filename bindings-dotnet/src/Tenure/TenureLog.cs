@@ -42,6 +42,13 @@ public static class TenureLog
         return subscription;
     }
 
+    /// <summary>Logs an event of this package, in order with those of the library.</summary>
+    internal static void Warn(string message, Dictionary<string, string> fields)
+    {
+        if (!subscriptions.IsEmpty && !Records.TryAdd(new(TenureLogLevel.Warning, message, fields)))
+            Interlocked.Increment(ref dropped);
+    }
+
     private static unsafe void Replace(ImmutableList<Subscription> next)
     {
         var logger = next.IsEmpty ? 0 : (nint)(delegate* unmanaged<nint, NativeLogRecord*, void>)&Receive;

@@ -25,6 +25,10 @@ internal sealed class Connection(string url, Action<TenureException>? report = n
     /// <inheritdoc cref="Handle"/>
     public Guarantees Guarantees => Require().Guarantees;
 
+    private string Url => url;
+
+    public bool HasUrlOf(Connection other) => url == other.Url;
+
     /// <summary>Connects on this thread, or throws.</summary>
     public void Open()
     {

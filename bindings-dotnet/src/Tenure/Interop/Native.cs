@@ -154,4 +154,14 @@ internal static partial class Native
     [LibraryImport(Name)]
     internal static partial Status tenure_client_break_lock(
         StoreHandle store, byte[] name, nuint nameLength, long token, out uint freed);
+
+    // These three are in no installed header, and an older library lacks them.
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_fenced_new(in NativeFencedRequest request, out ulong fenced);
+
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_fenced_step(ulong fenced, in NativeFencedAnswer answer, out NativeFencedAction action);
+
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_fenced_free(ulong fenced);
 }

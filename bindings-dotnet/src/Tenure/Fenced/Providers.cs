@@ -1,0 +1,98 @@
+using System.Data.Common;
+using System.Globalization;
+using System.Runtime.CompilerServices;
+
+namespace Tenure.Fenced;
+
+/// <summary>Recognises ADO.NET's providers and their errors, without a reference to any of them.</summary>
+internal static class Providers
+{
+    private static readonly (string Part, DatabaseKind Kind)[] TypeNames =
+    [
+        ("PgSql", DatabaseKind.Postgres),
+        ("Postgres", DatabaseKind.Postgres),
+        ("MySql", DatabaseKind.MySql),
+        ("MariaDb", DatabaseKind.MySql),
+        ("Sqlite", DatabaseKind.Sqlite),
+    ];
+
+    private static readonly ConditionalWeakTable<DbDataSource, Type> ConnectionTypes = [];
+
+    public static DatabaseKind Checked(DatabaseKind kind) =>
+        Enum.IsDefined(kind) ? kind : throw new ArgumentOutOfRangeException(nameof(kind), kind, "The kind of database is not defined.");
+
+    public static DatabaseKind KindOf(DbDataSource source)
+    {
+        ArgumentNullException.ThrowIfNull(source);
+        return KindOf(source.GetType()) ?? RequireKindOf(ConnectionTypes.GetValue(source, ConnectionTypeOf));
+    }
+
+    public static DatabaseKind KindOf(DbConnection connection)
+    {
+        ArgumentNullException.ThrowIfNull(connection);
+        return RequireKindOf(connection.GetType());
+    }
+
+    /// <summary>Returns PostgreSQL's SQLSTATE, MySQL's error number or SQLite's message, or null if the server sent none.</summary>
+    public static string? CodeOf(Exception? error, DatabaseKind kind)
+    {
+        // A mapper such as EF Core wraps the provider's exception.
+        for (; error is not null; error = error.InnerException)
+        {
+            var code = kind switch
+            {
+                DatabaseKind.Postgres => Property(error, "SqlState"),
+                DatabaseKind.MySql => Property(error, "Number"),
+                _ => error is DbException || KindOf(error.GetType()) == kind ? error.Message : null,
+            };
+            if (code is not null)
+                return code;
+        }
+        return null;
+    }
+
+    /// <summary>Whether a transaction did not begin because one is open. Each provider has its own words for that.</summary>
+    public static bool SaysAlreadyOpen(Exception error, DatabaseKind kind)
+    {
+        const string MySqlInTransaction = "1568", SqliteInTransaction = "within a transaction";
+
+        return CodeOf(error, kind) is { } code
+            ? code == MySqlInTransaction || code.Contains(SqliteInTransaction, StringComparison.Ordinal)
+            : error is InvalidOperationException && Mentions(error, "transaction");
+    }
+
+    /// <summary>Whether the provider did not send a statement, as in "This SqliteTransaction has completed".</summary>
+    public static bool SaysEnded(Exception error) =>
+        error is InvalidOperationException && Mentions(error, "transaction") && (Mentions(error, "completed") || Mentions(error, "active"));
+
+    private static bool Mentions(Exception error, string word) => error.Message.Contains(word, StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>A provider that is built for .NET Standard hides <see cref="DbException.SqlState"/>, so a name can occur twice.</summary>
+    private static string? Property(Exception error, string name) => error.GetType().GetProperties()
+        .Where(property => property.Name == name)
+        .Select(property => Convert.ToString(property.GetValue(error), CultureInfo.InvariantCulture))
+        .FirstOrDefault(value => !string.IsNullOrEmpty(value));
+
+    private static Type ConnectionTypeOf(DbDataSource source)
+    {
+        using var unopened = source.CreateConnection();
+        return unopened.GetType();
+    }
+
+    private static DatabaseKind RequireKindOf(Type connection) => KindOf(connection) ?? throw new ArgumentException(
+        $"The kind of database behind {connection.Name} is not known. If it is PostgreSQL, MySQL or SQLite, say which, as in " +
+        "new FencedDatabase(database, DatabaseKind.Postgres). Fenced transactions work on no other database.");
+
+    private static DatabaseKind? KindOf(Type? type)
+    {
+        for (; type is not null; type = type.BaseType)
+        {
+            foreach (var (part, kind) in TypeNames)
+            {
+                if (type.Name.Contains(part, StringComparison.OrdinalIgnoreCase))
+                    return kind;
+            }
+        }
+        return null;
+    }
+}
