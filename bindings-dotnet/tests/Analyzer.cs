@@ -25,6 +25,9 @@ internal static class Analyzer
         "Task<Lease> lease; using (lease = job.AcquireAsync()) { }",
         "using (job.RunWithResultAsync((_, _) => Task.FromResult(1))) { }",
         "using (job.RunAsync((_, _) => Task.CompletedTask)) { }",
+        "using (job.FencedAsync(database, (_, _, _) => Task.CompletedTask)) { }",
+        "using var call = job.Acquire().FencedAsync(database, (_, _) => Task.FromResult(1));",
+        "using (Fence.FencedAsync(\"job\", 1, database, (_, _) => Task.CompletedTask)) { }",
     ];
 
     private static readonly string[] Correct =
@@ -32,6 +35,7 @@ internal static class Analyzer
         "using (job.Acquire()) using (await job.AcquireAsync()) { }",
         "var run = job.RunAsync((_, _) => Task.FromResult(1)); run = Task.CompletedTask;",
         "await using (await job.AcquireAsync()) { }",
+        "using (await job.FencedAsync(database, (_, _, _) => Task.FromResult(Stream.Null))) { }",
         "await using var lease = await job.TryAcquireAsync().ConfigureAwait(false);",
         "await using var lease = job.AcquireAsync().Result;",
         "using var task = job.AcquireAsync(); await using var lease = await task;",
@@ -50,10 +54,10 @@ internal static class Analyzer
         var sources = Slips.Concat(Correct).Select((body, index) => CSharpSyntaxTree.ParseText(
             $$"""
             using System; using System.IO; using System.Threading.Tasks; using Tenure;
-            class Case{{index}} { async Task Run(DistributedLock job, Election election) { {{body}} } }
+            class Case{{index}} { async Task Run(DistributedLock job, Election election, FencedDatabase database) { {{body}} } }
             """,
             path: body));
-        string[] libraries = ["System.Private.CoreLib", "System.Runtime", "System.Console", "Tenure"];
+        string[] libraries = ["System.Private.CoreLib", "System.Runtime", "System.Console", "System.Data.Common", "Tenure"];
         var references = libraries.Select(name => MetadataReference.CreateFromFile(Assembly.Load(name).Location));
         var analyzer = (DiagnosticAnalyzer)Library.CreateInstance("Tenure.Analyzers.MissingAwaitAnalyzer")!;
         var found = await CSharpCompilation.Create("Cases", sources, references, new(OutputKind.DynamicallyLinkedLibrary))

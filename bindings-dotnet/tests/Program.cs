@@ -1,6 +1,7 @@
 // Runs the tests whose names contain FILTER, or all of them, side by side, and reports in the format of Rust's tests.
 //     Tenure.Tests [FILTER | --exact NAME]
-// It needs redis-server and redis-cli on the PATH, and the path of the `tenure` command in TENURE.
+// It needs redis-server and redis-cli on the PATH, and the path of the `tenure` command in TENURE. The fenced transactions need
+// the variables that Support/Bank.cs and Support/DatabaseTestAttribute.cs read.
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Reflection;
@@ -14,14 +15,11 @@ if (args is [Child.Flag, var role, var url])
     return 0;
 }
 
-var cases = (
-    from method in methods
-    from kind in method.GetCustomAttribute<TestAttribute>()?.Stores ?? []
-    let name = $"{method.DeclaringType!.Name}.{method.Name} [{kind}]"
-    where args is ["--exact", var exact]
-        ? name == exact
-        : name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase)
-    select (name, kind, body: method.CreateDelegate<Func<Sandbox, Task>>())).ToList();
+var cases = methods.SelectMany(TestCase.Of)
+    .Where(test => args is ["--exact", var exact]
+        ? test.Name == exact
+        : test.Name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase))
+    .ToList();
 var failures = new ConcurrentQueue<string>();
 ThreadPool.SetMinThreads(16, 16);
 await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism = 6 }, async (test, _) =>
@@ -30,14 +28,14 @@ await Parallel.ForEachAsync(cases, new ParallelOptions { MaxDegreeOfParallelism 
     try
     {
         await using var sandbox = new Sandbox();
-        await sandbox.OpenAsync(test.kind);
-        await test.body(sandbox).WaitAsync(3 * WaitLimit, CancellationToken.None);
-        Console.WriteLine($"ok      {test.name} ({clock.Elapsed.TotalSeconds:F1} s)");
+        await sandbox.OpenAsync(test.Store);
+        await test.Body(sandbox).WaitAsync(3 * WaitLimit, CancellationToken.None);
+        Console.WriteLine($"ok      {test.Name} ({clock.Elapsed.TotalSeconds:F1} s)");
     }
     catch (Exception error)
     {
-        failures.Enqueue($"\n---- {test.name} ----\n{error.GetType().Name}: {error.Message}\n{error.InnerException}\n");
-        Console.WriteLine($"FAILED  {test.name}\n    {error.ToString().ReplaceLineEndings("\n    ")}");
+        failures.Enqueue($"\n---- {test.Name} ----\n{error.GetType().Name}: {error.Message}\n{error.InnerException}\n");
+        Console.WriteLine($"FAILED  {test.Name}\n    {error.ToString().ReplaceLineEndings("\n    ")}");
     }
 });
 var failed = failures.Count;

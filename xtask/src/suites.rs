@@ -9,7 +9,7 @@ use crate::{
     cross::{self, Compiler},
     crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz,
     install_table, interop,
-    languages::go,
+    languages::{dotnet, go},
     lite, model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
     sabotage,
@@ -202,7 +202,10 @@ const LONG: [(&str, Steps); 31] = [
     ("orms", |report, _| wasm::orm_steps(report)),
     ("firefox", |report, _| wasm::firefox_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
-    ("dotnet", |report, _| dist::nuget::install_step(report)),
+    ("dotnet", |report, _| {
+        dotnet::driver_steps(report);
+        dist::nuget::install_step(report);
+    }),
     ("go", |report, _| go::long_steps(report)),
     ("drivers", |report, _| drivers::long_steps(report)),
     ("dist", |report, _| dist::steps(report)),

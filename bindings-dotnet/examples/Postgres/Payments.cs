@@ -1,49 +1,61 @@
 using System.Data.Common;
+using System.Globalization;
 using Tenure;
 
 namespace Shop;
 
-/// <summary>A PostgreSQL write that a stale holder cannot commit.</summary>
+/// <summary>PostgreSQL writes that a stale holder cannot commit.</summary>
 /// <remarks>
 /// The database needs <c>LockStore.InitializeAsync</c> once; the lock can be in any store. With Npgsql, pass
 /// <c>NpgsqlDataSource.Create(connectionString)</c>.
 /// </remarks>
 public static class Payments
 {
-    /// <summary>Marks an order as paid, under the lock "payments".</summary>
-    /// <exception cref="StaleTokenException">A later holder has written, so nothing was changed.</exception>
-    public static Task PayAsync(LockStore store, DbDataSource database, long order, CancellationToken cancellationToken) =>
-        store.Lock("payments").RunAsync(
-            async (lease, stopping) =>
+    /// <summary>Pays the rest of an order under its lock, and returns that amount.</summary>
+    /// <exception cref="CommitUnknownException">The order may be paid. After any other exception it is unchanged.</exception>
+    public static Task<long> PayAsync(LockStore store, DbDataSource database, long order, CancellationToken cancellationToken) =>
+        store.Lock($"order:{order}").FencedAsync(
+            database,
+            async (transaction, _, cancellation) =>
             {
-                await using var connection = await database.OpenConnectionAsync(stopping);
-                await using var transaction = await connection.BeginTransactionAsync(stopping);
-                try
-                {
-                    // This locks the fence's row until the commit, so no later holder gets in between.
-                    await ExecuteAsync(transaction, "SELECT tenure_admit($1, $2)", ["payments", lease.Token], stopping);
-                }
-                catch (DbException error) when (error.SqlState == "TN001")
-                {
-                    throw new StaleTokenException(error.Message, error.SqlState);
-                }
-                await ExecuteAsync(transaction, "UPDATE orders SET paid = due WHERE id = $1", [order], stopping);
-                await transaction.CommitAsync(stopping);
+                // Read inside the block: the previous holder may have changed the order until now.
+                var rest = await QueryAsync(transaction, "SELECT due - paid FROM orders WHERE id = @p1", order, cancellation);
+                await QueryAsync(transaction, "UPDATE orders SET paid = due WHERE id = @p1", order, cancellation);
+                return Convert.ToInt64(rest, CultureInfo.InvariantCulture);
             },
-            TimeSpan.FromSeconds(30),
-            cancellationToken);
+            acquireTimeout: TimeSpan.FromSeconds(30),
+            cancellationToken: cancellationToken);
 
-    private static async Task ExecuteAsync(DbTransaction transaction, string sql, object[] values, CancellationToken stopping)
+    /// <summary>Refunds an order in a service that holds no lock. Its caller holds the order's, and has sent the token.</summary>
+    /// <returns>False if the order has had a later holder, so that nothing was changed.</returns>
+    public static async Task<bool> RefundAsync(DbDataSource database, long order, long token, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Fence.FencedAsync(
+                $"order:{order}",
+                token,
+                database,
+                (transaction, cancellation) => QueryAsync(transaction, "UPDATE orders SET paid = 0 WHERE id = @p1", order, cancellation),
+                cancellationToken: cancellationToken);
+            return true;
+        }
+        catch (StaleTokenException)
+        {
+            return false;
+        }
+    }
+
+    private static async Task<object?> QueryAsync(DbTransaction transaction, string sql, long order, CancellationToken cancellationToken)
     {
         await using var command = transaction.Connection!.CreateCommand();
         command.Transaction = transaction;
         command.CommandText = sql;
-        foreach (var value in values)
-        {
-            var parameter = command.CreateParameter();
-            parameter.Value = value;
-            command.Parameters.Add(parameter);
-        }
-        await command.ExecuteNonQueryAsync(stopping);
+
+        var parameter = command.CreateParameter();
+        parameter.ParameterName = "@p1";
+        parameter.Value = order;
+        command.Parameters.Add(parameter);
+        return await command.ExecuteScalarAsync(cancellationToken);
     }
 }

@@ -3,13 +3,14 @@
 use std::{ffi::OsStr, fs, path::Path, process::Command};
 
 use anyhow::{Result, ensure};
+use tenure_servers::Server;
 
 use super::{newcomer, workplace::WorkFolder};
 use crate::{
     c,
     jobs::{Harness, Job, Queues},
     report::Report,
-    setup,
+    servers, setup,
     shell::{output, root, run},
 };
 
@@ -40,10 +41,29 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    let job = Job::new("tests: dotnet", || built("Tenure.Tests"));
+    let job = Job::with_servers("tests: dotnet", tests_with_postgres);
     queues.waiting.push(job.repeatable(Harness::Libtest, |_| true));
     c::add_programs(queues, "dotnet");
     Ok(())
+}
+
+/// Runs the tests of fenced transactions on every database. CI runs them only on PostgreSQL.
+pub(crate) fn driver_steps(report: &mut Report) {
+    build(report);
+    report.step("dotnet: fenced transactions on PostgreSQL, MariaDB and SQLite", || {
+        let (mut tests, _postgres) = tests_with_postgres()?;
+        let (_mariadb, url) = servers::start("mariadb")?;
+        tests.env("TENURE_TEST_MYSQL_URL", url).env("TENURE_TEST_ALL_DRIVERS", "1");
+        run(tests.arg("Fenced"))
+    });
+}
+
+/// Returns the command that runs the tests, and the server that they need.
+fn tests_with_postgres() -> Result<(Command, Vec<Server>)> {
+    let (postgres, url) = servers::start("postgres")?;
+    let mut tests = built("Tenure.Tests")?;
+    tests.env("TENURE_TEST_POSTGRES_URL", url);
+    Ok((tests, vec![postgres]))
 }
 
 /// Runs `cargo xtask programs dotnet`.

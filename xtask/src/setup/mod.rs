@@ -148,7 +148,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             Need::PortableRust,
         ],
         "c-kit" => vec![Need::PortableRust],
-        "dotnet" => vec![System(REDIS), Need::Sdk(DOTNET)],
+        "dotnet" => all(
+            &["redis", "postgres", "mysql"],
+            &[System(system::DOTNET_DRIVERS), Need::Sdk(DOTNET)],
+        )?,
         "go" => {
             all(&["python"], &[System(system::CGO), System(system::GO_DRIVERS), Need::Sdk(GO)])?
         }

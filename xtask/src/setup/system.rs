@@ -96,6 +96,10 @@ pub(super) const GO_DRIVERS: &[Package] = &[
         File("/usr/share/gocode/src/github.com/mattn/go-sqlite3"),
     ),
 ];
+pub(super) const DOTNET_DRIVERS: &[Package] = &[
+    ("libmono-sqlite4.0-cil", File("/usr/lib/mono/4.5/Mono.Data.Sqlite.dll")),
+    ("libmariadb3", File("/usr/share/doc/libmariadb3")),
+];
 pub(super) const C_TOOLS: &[Package] = &[
     ("g++", Runs("g++", VERSION)),
     ("clang", Runs("clang", VERSION)),
