@@ -6,6 +6,7 @@ import (
 	sqldriver "database/sql/driver"
 	"errors"
 	"fmt"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -303,11 +304,18 @@ func TestTheBlockAndThePoolKeepTheTimeoutOfTheSession(t *testing.T) {
 
 func TestMySQLGetsNoUserVariable(t *testing.T) {
 	each(t, func(f *fixture) {
-		single := f.connect(f.address, 1)
-		f.ok(f.holder(1).Fenced(f.ctx, depositIn(single)))
-		count, err := single.value(f.ctx, "SELECT count(*) FROM information_schema.USER_VARIABLES")
-		f.ok(err)
-		f.require(count == "0", "the session has %s user variables", count)
+		relay := f.startRelay()
+		f.ok(relay.at("@tenure", cutBefore)(f.ctx, nil))
+		f.ok(f.holder(1).Fenced(f.ctx, depositIn(relay.db)))
+	}, mysql)
+}
+
+func TestMySQLsTimeoutsAreRestoredWithoutAPreparedStatement(t *testing.T) {
+	each(t, func(f *fixture) {
+		relay := f.startRelay()
+		f.ok(relay.at("lock_wait_timeout = 77", func(_ net.Conn, forward func()) { forward() })(f.ctx, nil))
+		f.ok(f.holder(1).Fenced(f.ctx, depositIn(relay.db)))
+		f.require(relay.trap.Load() == nil, "no statement had the timeout in its text")
 	}, mysql)
 }
 

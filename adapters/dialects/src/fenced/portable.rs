@@ -94,6 +94,9 @@ impl PortableAttempt {
 
     /// Returns whether the statement in flight changes a setting that outlasts the transaction. If
     /// it were cancelled, the application's connection could keep the wrong value.
+    ///
+    /// Such a statement's values are numbers. Write them into its text, so that a server that has run
+    /// out of prepared statements still restores the setting.
     #[must_use]
     pub fn changes_session(&self) -> bool {
         let sets_wait = matches!(self.attempt.state, State::LimitWait | State::RestoreWait(_));

@@ -118,9 +118,9 @@ pub(super) const READ_MYSQL_WAITS: Statement<'_> = Statement::plain(
 pub(super) const SHORTEN_MYSQL_WAITS: Statement<'_> =
     Statement::plain("SET SESSION innodb_lock_wait_timeout = 1, SESSION lock_wait_timeout = 1");
 
+/// The values [belong in the text](super::PortableAttempt::changes_session).
 pub(super) fn set_mysql_waits(row_seconds: u64, table_seconds: u64) -> Statement<'static> {
-    let text = "SET SESSION innodb_lock_wait_timeout = CAST($1 AS UNSIGNED), \
-        SESSION lock_wait_timeout = CAST($2 AS UNSIGNED)";
+    let text = "SET SESSION innodb_lock_wait_timeout = $1, SESSION lock_wait_timeout = $2";
     Statement::new(text, &[Value::Number(row_seconds), Value::Number(table_seconds)])
 }
 

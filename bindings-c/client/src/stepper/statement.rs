@@ -14,13 +14,19 @@ pub(super) fn send(
     attempt: &PortableAttempt,
     settings: &Settings,
 ) -> Action {
-    let values: Vec<String> = statement.values().map(|value| value.to_string()).collect();
-
-    // A statement has fewer than ten placeholders, so none is the start of another.
     let mark = if settings.server == Server::Sqlite { '?' } else { '$' };
     let mut text = statement.to_string();
-    for number in 1..=values.len() {
-        text = text.replace(&format!("{mark}{number}"), &spell(settings.placeholders, number));
+    let mut values = Vec::new();
+
+    // A statement has fewer than ten placeholders, so none is the start of another.
+    for (number, value) in (1..).zip(statement.values()) {
+        let placeholder = format!("{mark}{number}");
+        if attempt.changes_session() {
+            text = text.replace(&placeholder, &value.to_string());
+        } else {
+            text = text.replace(&placeholder, &spell(settings.placeholders, number));
+            values.push(value.to_string());
+        }
     }
 
     let kind =
