@@ -188,7 +188,7 @@ typedef struct {
     uint64_t queue;
     // A statement, or an outcome's message. It is never NULL.
     const char *text;
-    // The values of the statement's placeholders, in order. Send them as text.
+    // The values of the statement's placeholders, in order, or NULL. Send them as text.
     const char *const *values;
 } tenure_client_fenced_action;
 

@@ -140,7 +140,7 @@ pub struct tenure_client_fenced_action {
     pub queue: u64,
     /// A statement, or an outcome's message. It is never NULL.
     pub text: *const c_char,
-    /// The values of the statement's placeholders, in order. Send them as text.
+    /// The values of the statement's placeholders, in order, or NULL. Send them as text.
     pub values: *const *const c_char,
 }
 

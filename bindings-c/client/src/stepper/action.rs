@@ -3,6 +3,7 @@
 use std::{
     ffi::{CString, c_char},
     fmt::Display,
+    ptr,
     sync::atomic::AtomicPtr,
     time::Duration,
 };
@@ -103,6 +104,9 @@ impl Exported {
         self.values = action.values.into_iter().map(c_string).collect();
         self.pointers = self.values.iter().map(pointer).collect();
 
+        // An empty vector has a dangling pointer, at which Go's runtime may abort.
+        let values = if self.pointers.is_empty() { ptr::null() } else { self.pointers.as_ptr() };
+
         tenure_client_fenced_action {
             kind: action.kind,
             is_cancellable: action.is_cancellable.into(),
@@ -111,7 +115,7 @@ impl Exported {
             duration_ms: action.duration.and_then(milliseconds).unwrap_or(TENURE_CLIENT_FOREVER),
             queue: action.queue,
             text: self.text.as_ptr(),
-            values: self.pointers.as_ptr().cast(),
+            values: values.cast(),
         }
     }
 }
