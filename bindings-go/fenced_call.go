@@ -29,6 +29,10 @@ type fencedCall struct {
 	hasBegun, hasCommitted, isUnknown bool
 }
 
+// rollbackWait keeps a silent server from holding up a call that has failed, and its lock with it. The
+// transaction cannot commit any more, and a successor waits for it at the fence.
+const rollbackWait = 5 * time.Second
+
 var errTimeLimit = newError(ErrLeaseLost, "the lease was lost: it reached its time limit (at_most)")
 
 func (c *fencedCall) run(ctx context.Context) error {
@@ -62,7 +66,7 @@ func (c *fencedCall) adopt(lease *Lease) {
 
 func (c *fencedCall) end(ctx context.Context) {
 	c.endWaits()
-	c.client.rollBack(context.WithoutCancel(ctx))
+	c.rollBack(ctx)
 	if c.hasBegun && c.lease != nil {
 		c.lease.commits.close(c.hasCommitted, c.isUnknown)
 	}
@@ -181,11 +185,17 @@ func (c *fencedCall) send(ctx context.Context, next action) ([]string, error) {
 	case C.TENURE_CLIENT_FENCED_COMMIT:
 		return nil, c.client.commit(ctx)
 	case C.TENURE_CLIENT_FENCED_ROLL_BACK:
-		c.client.rollBack(ctx)
+		c.rollBack(ctx)
 		return nil, nil
 	default:
 		return nil, fmt.Errorf("the C library asks for the unknown action %d", next.kind)
 	}
+}
+
+func (c *fencedCall) rollBack(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackWait)
+	defer cancel()
+	c.client.rollBack(ctx)
 }
 
 // noteBegin counts the call as open before the stepper checks the lease for the block. So either the

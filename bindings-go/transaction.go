@@ -100,6 +100,7 @@ type client interface {
 	runBlock(context.Context) error
 	commit(context.Context) error
 	// rollBack does nothing if no transaction has begun, or it has been committed or rolled back.
+	// It gives the connection up when the context ends.
 	rollBack(context.Context)
 	// code returns what the stepper needs of the server's error, or "" for any other error.
 	code(error) string

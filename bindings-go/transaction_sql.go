@@ -12,8 +12,8 @@ import (
 	"strconv"
 )
 
-// Postgres returns the [Transaction] that runs block on a PostgreSQL database. It is tested with lib/pq
-// and with pgx's driver for database/sql.
+// Postgres returns the [Transaction] that runs block on a PostgreSQL database. It is tested with lib/pq,
+// of which it needs 1.10.7 or later, and with pgx's driver for database/sql.
 func Postgres(db *sql.DB, block func(context.Context, *sql.Tx) error) Transaction {
 	return onSQL(C.TENURE_CLIENT_FENCED_POSTGRES, C.TENURE_CLIENT_FENCED_DOLLARS, db, block)
 }
@@ -26,6 +26,9 @@ func MySQL(db *sql.DB, block func(context.Context, *sql.Tx) error) Transaction {
 
 // SQLite returns the [Transaction] that runs block on a database of SQLite 3.35 or later. It is tested
 // with mattn/go-sqlite3. The block keeps the whole file locked, so keep the locks in another one.
+//
+// The call needs no _txlock=immediate, because its first statement writes. With that option the driver
+// waits for its whole busy timeout, before a context or [FenceTimeout] can end the call.
 func SQLite(db *sql.DB, block func(context.Context, *sql.Tx) error) Transaction {
 	return onSQL(C.TENURE_CLIENT_FENCED_SQLITE, C.TENURE_CLIENT_FENCED_QUESTION_MARKS, db, block)
 }
@@ -139,9 +142,26 @@ func (c *sqlClient) rollBack(ctx context.Context) {
 		return
 	}
 
+	// Rollback takes no context, so a copy of the client carries on alone if the server is silent.
+	ending := *c
+	c.tx = nil
+	hasEnded := make(chan struct{})
+	go func() {
+		defer close(hasEnded)
+		ending.awaitRollback()
+	}()
+
+	select {
+	case <-hasEnded:
+	case <-ctx.Done():
+		ending.cancel()
+	}
+}
+
+func (c *sqlClient) awaitRollback() {
 	// SQLite keeps a transaction open whose commit it has refused, but database/sql takes it for ended.
 	if errors.Is(c.tx.Rollback(), sql.ErrTxDone) && c.server == C.TENURE_CLIENT_FENCED_SQLITE {
-		_, _ = c.conn.ExecContext(ctx, "ROLLBACK")
+		_, _ = c.conn.ExecContext(context.Background(), "ROLLBACK")
 	}
 	c.giveBack()
 }

@@ -75,6 +75,26 @@ func TestAtMostNeverInterruptsACommit(t *testing.T) {
 	}, postgres, mysql)
 }
 
+func TestASilentServerDoesNotHoldUpAFailedCall(t *testing.T) {
+	each(t, func(f *fixture) {
+		relay := f.startRelay()
+		silence, end := context.WithCancel(f.ctx)
+		defer end()
+		hold := relay.at("rollback", func(_ net.Conn, forward func()) {
+			<-silence.Done()
+			forward()
+		})
+
+		f.is(f.store.Fenced(f.ctx, f.name, depositIn(relay.db, hold, fail), longTTL), errBlock)
+		f.require(silence.Err() == nil, "the call waited for the server")
+		f.require(f.isFree(), "the lock is still held")
+
+		end()
+		f.ok(f.store.Fenced(f.ctx, f.name, f.deposit(), longTTL))
+		f.hasTotal(1)
+	}, postgres, mysql)
+}
+
 func TestACutBeforeTheCommitIsAnOrdinaryError(t *testing.T) {
 	each(t, func(f *fixture) {
 		relay := f.startRelay()
