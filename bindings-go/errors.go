@@ -25,7 +25,9 @@ var (
 	// ErrFenceRefused means that a transaction cannot be fenced, so its block did not run: for example
 	// if it is nested in another, or its lock is a read lock.
 	ErrFenceRefused = errors.New("tenure: the transaction cannot be fenced")
-	// ErrNotCommitted means that the block returned nil, but its transaction had failed or ended.
+	// ErrNotCommitted means that the block returned nil, but its transaction had failed or ended. That
+	// is a fault of the block: it has ignored an error, left rows open, or called Commit or Rollback. Do
+	// not repeat the call, because whatever the block has committed itself, or sent afterwards, stays.
 	ErrNotCommitted = errors.New("tenure: the fenced transaction ended before its commit")
 	// ErrCommitUnknown means that the server or the connection failed during the commit, which may have
 	// taken effect. Read the data before you repeat the work.

@@ -18,9 +18,9 @@ import (
 //	}))
 //
 // It returns nil if and only if it knows that the transaction has committed, and runs the block at
-// most once. So the call can be repeated after any error but [ErrCommitUnknown]. The block's own error
-// is returned as it is, and a driver's is kept for [errors.As]. [ErrStaleToken], [ErrFenceTimeout] and
-// [ErrFenceRefused] mean that the block did not run.
+// most once. So the call can be repeated after any error but [ErrCommitUnknown] and [ErrNotCommitted].
+// The block's own error is returned as it is, and a driver's is kept for [errors.As]. [ErrStaleToken],
+// [ErrFenceTimeout] and [ErrFenceRefused] mean that the block did not run.
 //
 // ctx ends the waits, and is the parent of the block's context. It never cancels the commit. A loss
 // of the lease does not cancel the block, because the transaction keeps the successor out: for work

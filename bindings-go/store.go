@@ -23,7 +23,7 @@ type Store struct {
 	threads limiter
 }
 
-// An addressHash identifies a store's URL, without its password.
+// An addressHash stands for a store's URL, which may contain a password.
 type addressHash [sha256.Size]byte
 
 var (

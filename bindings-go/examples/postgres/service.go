@@ -40,7 +40,7 @@ func Charges(db *sql.DB) http.HandlerFunc {
 			http.Error(response, err.Error(), http.StatusBadRequest)
 		case errors.Is(err, tenure.ErrStaleToken):
 			http.Error(response, "the lock has a later holder: stop", http.StatusConflict)
-		case errors.Is(err, tenure.ErrCommitUnknown):
+		case errors.Is(err, tenure.ErrCommitUnknown), errors.Is(err, tenure.ErrNotCommitted):
 			slog.Error("a charge may have been made", "order", order, "error", err)
 			http.Error(response, "the outcome is unknown: read the order before you retry", http.StatusInternalServerError)
 		default:
