@@ -27,6 +27,18 @@ internal static class FencedConnections
         await bank.HasBalance(2);
     }
 
+    [DatabaseTest(Postgres)]
+    private static async Task AConnectionThatCannotRollBackIsClosed(Bank bank)
+    {
+        await using var connection = await bank.Source.OpenConnectionAsync();
+        await ThrowsAsync<IOException>(() => bank.Lock.FencedAsync(connection, (_, _, _) =>
+        {
+            bank.Pool.IsBusy = true;
+            throw new IOException();
+        }));
+        Equal(ConnectionState.Closed, connection.State);
+    }
+
     [DatabaseTest]
     private static async Task AnOpenTransactionIsRefusedAndKept(Bank bank)
     {

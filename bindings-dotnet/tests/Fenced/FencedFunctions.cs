@@ -55,6 +55,23 @@ internal static class FencedFunctions
     }
 
     [DatabaseTest(Postgres)]
+    private static async Task SoIsACommitAfterWhichTheStrategyCannotConnect(Bank bank)
+    {
+        string[] states = ["55000", "28P01", "3D000", "42501"];
+        foreach (var state in states)
+        {
+            await ThrowsAsync<CommitUnknownException>(() => bank.Lock.FencedAsync(Retrying(bank), (transaction, _, token) =>
+            {
+                // The function ends with the error of its second attempt.
+                bank.Pool.AfterCommit = () => throw new Provider.PostgresError("cannot connect", state);
+                return Deposit(transaction, token);
+            }));
+            bank.Pool.AfterCommit = null;
+        }
+        await bank.HasBalance(states.Length);
+    }
+
+    [DatabaseTest(Postgres)]
     private static async Task TheFunctionsTokenNeverCancelsItsCommit(Bank bank)
     {
         using var cancel = new CancellationTokenSource();

@@ -45,10 +45,10 @@ internal static class FencedHolders
         var paused = await PausedBlock.StartAsync(bank, first);
         await using var second = await bank.Succeed(first);
         await ThrowsAsync<FenceTimeoutException>(
-            () => Task.Run(() => second.FencedAsync(bank.Source, MustNotRun, Bank.Impatient)),
+            () => second.FencedAsync(bank.Source, MustNotRun, Bank.Impatient),
             bank.Kind == Postgres ? "that of backend" : "blocked by another");
 
-        var waiting = Task.Run(() => second.FencedAsync(bank.Source, Deposit));
+        var waiting = second.FencedAsync(bank.Source, Deposit, new() { Timeout = WaitLimit });
         await paused.ResumeAsync();
         await waiting;
         await bank.HasBalance(2);
@@ -65,10 +65,10 @@ internal static class FencedHolders
 
         using var cancel = new CancellationTokenSource(Seconds(0.5));
         var cancelled = await ThrowsAsync<OperationCanceledException>(
-            () => Task.Run(() => second.FencedAsync(bank.Source, MustNotRun, forever, cancel.Token)));
+            () => second.FencedAsync(bank.Source, MustNotRun, forever, cancel.Token));
         Equal(cancel.Token, cancelled.CancellationToken);
 
-        var waiting = Task.Run(() => second.FencedAsync(bank.Source, MustNotRun, forever));
+        var waiting = second.FencedAsync(bank.Source, MustNotRun, forever);
         await bank.Lose(second);
         await ThrowsAsync<LeaseLostException>(() => waiting);
         await paused.ResumeAsync();

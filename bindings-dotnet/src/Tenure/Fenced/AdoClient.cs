@@ -18,6 +18,8 @@ internal sealed class AdoClient(DatabaseKind kind, DbDataSource? source, DbConne
     public ulong Database =>
         source is null ? DatabaseNumbers.Of(own!, own!.ConnectionString) : DatabaseNumbers.Of(source, source.ConnectionString);
 
+    public bool MayRetry => false;
+
     public bool HasEnded
     {
         get
@@ -82,6 +84,10 @@ internal sealed class AdoClient(DatabaseKind kind, DbDataSource? source, DbConne
         // A rollback fails if the block, the server or a failed commit has ended the transaction. The call reports that cause.
         if (!HasEnded)
             await EndTransactionAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // A transaction that cannot be ended, as behind an open reader, would keep the fence locked. Closing SQLite may lose its data.
+        if (!await DisposeOfTransactionAsync().ConfigureAwait(false) && kind != DatabaseKind.Sqlite)
+            wasOpen = false;
         await GiveBackAsync().ConfigureAwait(false);
     }
 
@@ -131,31 +137,54 @@ internal sealed class AdoClient(DatabaseKind kind, DbDataSource? source, DbConne
         catch (DbException) when (kind == DatabaseKind.Sqlite && !HasEnded)
         {
             // The block has sent COMMIT as a statement. The provider forgets its transaction only after a rollback that succeeds.
-            await ExecuteAsync("BEGIN").ConfigureAwait(false);
+            await RollBackAnotherAsync().ConfigureAwait(false);
+        }
+    }
+
+    private async Task RollBackAnotherAsync()
+    {
+        await ExecuteAsync("BEGIN").ConfigureAwait(false);
+        try
+        {
             await transaction!.RollbackAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (DbException)
+        {
+            // System.Data.SQLite has forgotten its transaction already, and so sends nothing.
+            using var command = connection!.CreateCommand();
+            command.CommandText = "ROLLBACK";
+            await command.ExecuteNonQueryAsync().ConfigureAwait(false);
         }
     }
 
     private async Task GiveBackAsync()
     {
-        if (transaction is { } ended)
-            await LogFailureAsync(() => ended.DisposeAsync().AsTask()).ConfigureAwait(false);
-        transaction = null;
-
+        await DisposeOfTransactionAsync().ConfigureAwait(false);
         if (connection is { } taken && !wasOpen)
-            await LogFailureAsync(() => own is null ? taken.DisposeAsync().AsTask() : taken.CloseAsync()).ConfigureAwait(false);
+            await TryCleanUpAsync(() => own is null ? taken.DisposeAsync().AsTask() : taken.CloseAsync()).ConfigureAwait(false);
         connection = null;
     }
 
-    private static async Task LogFailureAsync(Func<Task> cleanUp)
+    /// <summary>Returns false if that fails.</summary>
+    private async Task<bool> DisposeOfTransactionAsync()
+    {
+        var ended = transaction;
+        transaction = null;
+        return ended is null || await TryCleanUpAsync(() => ended.DisposeAsync().AsTask()).ConfigureAwait(false);
+    }
+
+    /// <summary>Logs a failure, and returns false then.</summary>
+    private static async Task<bool> TryCleanUpAsync(Func<Task> cleanUp)
     {
         try
         {
             await cleanUp().ConfigureAwait(false);
+            return true;
         }
         catch (Exception error)
         {
             TenureLog.Warn("could not give back the connection of a fenced transaction", new() { ["error"] = error.Message });
+            return false;
         }
     }
 

@@ -20,6 +20,8 @@ internal sealed class DelegateClient<TTransaction>(
 
     public ulong Database => database;
 
+    public bool MayRetry => true;
+
     public bool HasEnded => running.IsCompleted || work.WasRepeated;
 
     public async Task BeginAsync(IsolationLevel level, CancellationToken cancellationToken)

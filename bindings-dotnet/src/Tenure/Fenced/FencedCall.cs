@@ -137,6 +137,9 @@ internal sealed class FencedCall<TTransaction>(
                 await Task.Delay(step.Duration, token).ConfigureAwait(false);
                 return Answer.Done;
             case ActionKind.Begin:
+                // SQLite's providers block, also while they wait for a busy file.
+                if (client.Kind == DatabaseKind.Sqlite)
+                    await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 failure = null;
                 await client.BeginAsync(step.Isolation, token).ConfigureAwait(false);
                 return Answer.Done;
@@ -185,7 +188,11 @@ internal sealed class FencedCall<TTransaction>(
         if (action == ActionKind.Begin && Providers.SaysAlreadyOpen(error, client.Kind))
             return new(AnswerKind.AlreadyOpen);
         if (Providers.CodeOf(error, client.Kind) is { } code)
-            return new(AnswerKind.Failed, code);
+        {
+            // Without a code, the outcome of a commit is unknown.
+            var mayHideCommit = action == ActionKind.Commit && client.MayRetry && Providers.CanPrecedeWork(code, client.Kind);
+            return mayHideCommit ? new(AnswerKind.Failed) : new(AnswerKind.Failed, code);
+        }
 
         // The words of a failed commit cannot prove that it was not sent.
         var isStatement = action is ActionKind.Query or ActionKind.Execute;

@@ -13,6 +13,9 @@ internal interface IClient<TTransaction>
     /// <summary>Whether the client knows that the application has ended the transaction.</summary>
     bool HasEnded { get; }
 
+    /// <summary>Whether the error of a commit may really be that of an attempt to repeat the transaction.</summary>
+    bool MayRetry { get; }
+
     /// <summary>Takes a connection, and begins a transaction. After a failure it holds nothing.</summary>
     Task BeginAsync(IsolationLevel level, CancellationToken cancellationToken);
 

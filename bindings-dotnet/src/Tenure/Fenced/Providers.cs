@@ -7,6 +7,11 @@ namespace Tenure.Fenced;
 /// <summary>Recognises ADO.NET's providers and their errors, without a reference to any of them.</summary>
 internal static class Providers
 {
+    private const string MySqlReadOnly = "1290";
+
+    /// <summary>Such as a refused login, setting or database, a standby, or a server that takes no connections.</summary>
+    private static readonly string[] PostgresClassesBeforeWork = ["0A", "22", "25", "28", "3D", "3F", "42", "54", "55", "57", "F0"];
+
     private static readonly (string Part, DatabaseKind Kind)[] TypeNames =
     [
         ("PgSql", DatabaseKind.Postgres),
@@ -60,6 +65,14 @@ internal static class Providers
             ? code == MySqlInTransaction || code.Contains(SqliteInTransaction, StringComparison.Ordinal)
             : error is InvalidOperationException && Mentions(error, "transaction");
     }
+
+    /// <summary>Whether a server can give this code when a client connects or begins a transaction.</summary>
+    public static bool CanPrecedeWork(string code, DatabaseKind kind) => kind switch
+    {
+        DatabaseKind.Postgres => PostgresClassesBeforeWork.Any(prefix => code.StartsWith(prefix, StringComparison.Ordinal)),
+        DatabaseKind.MySql => code == MySqlReadOnly,
+        _ => false,
+    };
 
     /// <summary>Whether the provider did not send a statement, as in "This SqliteTransaction has completed".</summary>
     public static bool SaysEnded(Exception error) =>

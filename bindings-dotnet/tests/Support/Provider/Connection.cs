@@ -91,6 +91,8 @@ internal class Connection(Pool pool) : DbConnection
         {
             if (hasEnded)
                 throw new InvalidOperationException("This transaction has completed; it is no longer usable.");
+            if (pool.IsBusy)
+                throw new InvalidOperationException("This connection is already in use.");
             hasEnded = true;
             await connection.ExecuteAsync(statement, [], cancellationToken);
         }

@@ -16,6 +16,9 @@ internal sealed class Pool(DatabaseKind kind, string url, int size) : DbDataSour
     /// <summary>Runs when the server has committed. Its exception stands for a lost reply.</summary>
     public Action? AfterCommit { get; set; }
 
+    /// <summary>Makes a transaction refuse to end, as when the application has left a reader open.</summary>
+    public bool IsBusy { get; set; }
+
     /// <summary>Runs when a connection has been given back.</summary>
     public Action? AfterClose { get; set; }
 
