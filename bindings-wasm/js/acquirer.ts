@@ -1,6 +1,6 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
 import { planAccess } from "./access.js";
-import { toTiming } from "./arguments.js";
+import { identifies, toTiming } from "./arguments.js";
 import { Driver, type Timing, configFor } from "./driver.js";
 import { ErrorReporter } from "./error-reporter.js";
 import { outlastingFirstConnect } from "./first-connect.js";
@@ -60,14 +60,17 @@ export class Acquirer {
 
   /** Returns the shorter timing of a waiter's entry, which a dead waiter must not keep for long, if it has one. */
   waiterTiming(options: PartOptions, entry: WaiterEntry = { kind: "ordering" }): Timing | undefined {
-    return wasm().waiter_timing(configFor(this.store, toTiming(options, this.shared.defaults)), entry);
+    const timing = toTiming(options, this.shared.defaults);
+    const shorter = wasm().waiter_timing(configFor(this.store, timing), entry);
+    return shorter && { ...shorter, drift: timing.drift };
   }
 
   /** Acquires a lock that has no readers. */
   plain(name: string, options: PartOptions, protocol = this.#exclusive, role: Role = {}): Promise<HeldLease | null> {
     const { shared } = this;
     const timing = role.timing ?? toTiming(options, shared.defaults);
-    const plan = { shared, protocol, name, role, timing, isTry: Boolean(options.ifAvailable) };
+    const isRecorded = identifies(options, shared.defaults) && !isWaitersEntry(role, protocol);
+    const plan = { shared, protocol, name, role, timing, isTry: Boolean(options.ifAvailable), identifies: isRecorded };
     const queues = role.permit ? new Map() : this.queues;
 
     const acquire = () => {
@@ -108,5 +111,11 @@ export class Acquirer {
 }
 
 function isSameTiming(one: Timing, other: Timing): boolean {
-  return one.term === other.term && one.grace === other.grace && one.attemptTimeout === other.attemptTimeout;
+  const hasSameLimits = one.drift === other.drift && one.attemptTimeout === other.attemptTimeout;
+  return one.term === other.term && one.grace === other.grace && hasSameLimits;
+}
+
+/** Returns whether a lease only keeps a waiter's place, as in a turnstile or a semaphore's queue. */
+function isWaitersEntry({ takesTurns, permit, semaphore, timing }: Role, { isElection }: Protocol): boolean {
+  return timing !== undefined || !(takesTurns || permit || semaphore !== undefined || isElection);
 }

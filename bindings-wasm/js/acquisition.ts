@@ -5,6 +5,8 @@ import { closedError } from "./errors.js";
 import { forwardAbort } from "./lease-group.js";
 import type { Lifetime, Member } from "./lifetime.js";
 import type { Owner, Part } from "./owner.js";
+import type { RequestReport } from "./request-report.js";
+import type { Instant } from "./vocabulary.js";
 
 /** How long the store has for the clean-up of a wait that is given up, in µs. */
 const CLEAN_UP = 1_000_000;
@@ -14,6 +16,9 @@ export class Acquisition implements Member, Owner {
   isRecording = false;
   /** Set once it has all its leases. Until then they protect no work, and each is taken again after a loss. */
   isComplete = false;
+  /** It stays unset for a campaign and for a period, which wait by design. */
+  waitsSince: Instant | undefined;
+  readonly report: RequestReport | undefined;
   readonly #lifetime: Lifetime;
   readonly #name: string;
   readonly #caller: AbortSignal | undefined;
@@ -24,10 +29,12 @@ export class Acquisition implements Member, Owner {
   #cleanUp: Promise<void> | undefined;
   #cleanedUp: (() => void) | undefined;
 
-  constructor(lifetime: Lifetime, name: string, caller: AbortSignal | undefined) {
+  constructor(lifetime: Lifetime, name: string, caller: AbortSignal | undefined, report: RequestReport | undefined) {
     this.#lifetime = lifetime;
     this.#name = name;
     this.#caller = caller;
+    this.report = report;
+    if (report) report.lock = name;
   }
 
   /** Aborts at `close`, and until the grant also with the caller's signal. A single request does not need it. */
@@ -58,6 +65,10 @@ export class Acquisition implements Member, Owner {
       this.#unlink?.();
       this.#leaveIfOver();
     }
+  }
+
+  waitAborted(wasBusy: boolean): void {
+    if (this.report) this.report.atTimeout = wasBusy ? "busy" : "failed";
   }
 
   add(part: Part): void {

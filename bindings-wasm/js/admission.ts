@@ -1,7 +1,7 @@
 // The waiters of one store for a semaphore, or for a lock whose readers are limited. They wait in a pool, whose width is
 // the number of grants that the store can still make to them. The others send nothing.
 import type { Acquirer } from "./acquirer.js";
-import { toTiming } from "./arguments.js";
+import { identifies, toTiming } from "./arguments.js";
 import type { HeldLease } from "./held-lease.js";
 import type { PartOptions } from "./owner.js";
 import { LocalSlots } from "./place.js";
@@ -23,6 +23,8 @@ export interface Admitted {
 export interface AdmissionPlan<Grant extends Admitted = Admitted> {
   /** The caller's name for the lock. */
   readonly name: string;
+  /** The lock whose holder a long wait names, if holders do not hold `name` itself. */
+  readonly heldName?: string | undefined;
   /** Callers with the same key share one limit. */
   readonly key: string;
   readonly limit: number;
@@ -48,7 +50,15 @@ export function admit<Grant extends Admitted>(
   const { store, shared } = acquirer;
   const timing = toTiming(options, shared.defaults);
   const sharesAttempts = !options.ifAvailable && store.waiting !== "queue";
-  const settings = { shared, ttl: acquirer.ttlOf(timing), grace: timing.grace, isReader: false, sharesAttempts };
+  const settings = {
+    shared,
+    ttl: acquirer.ttlOf(timing),
+    grace: timing.grace,
+    drift: timing.drift,
+    identifies: identifies(options, shared.defaults),
+    isReader: false,
+    sharesAttempts,
+  };
 
   return new AdmissionWaiter(queueFor(store, plan), plan, settings, options).acquire() as Promise<Grant | null>;
 }
@@ -85,7 +95,7 @@ class AdmissionWaiter extends Waiter<Admitted> implements Listed {
   }
 
   acquire(): Promise<Admitted | null> {
-    const result = this.begin(this.plan.name);
+    const result = this.begin(this.plan.name, this.plan.heldName);
     this.settings.shared.requests.add(this);
     this.#queue.add(this);
     return result;
@@ -97,6 +107,10 @@ class AdmissionWaiter extends Waiter<Admitted> implements Listed {
 
   protected get lastError(): unknown {
     return this.#queue.pool.lastErrorOf(this);
+  }
+
+  protected get hasOutcome(): boolean {
+    return this.#queue.pool.hasOutcome;
   }
 
   protected leave(reason: unknown): void {
@@ -149,8 +163,8 @@ class AdmissionQueue implements PoolUser<AdmissionWaiter> {
     attempt.onCancel = (reason) => controller.abort(reason);
 
     const { plan } = attempt.waiter;
-    const { ttl, grace, ifAvailable } = attempt.waiter.options;
-    const options = { ttl, grace, ifAvailable, signal: controller.signal, owner: attempt };
+    const { ttl, grace, driftPpm, identify, ifAvailable } = attempt.waiter.options;
+    const options = { ttl, grace, driftPpm, identify, ifAvailable, signal: controller.signal, owner: attempt };
 
     try {
       this.#deliver(attempt, await plan.ask(options, hasWaited, this.#slots));

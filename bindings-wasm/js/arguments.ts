@@ -91,10 +91,28 @@ export function toLeaseOptions<Options extends LeaseOptions>(options: Options | 
   if (typeof options !== "object") throw new TypeError(`the options must be an object, not ${describe(options)}`);
   checkMilliseconds("ttl", options.ttl);
   checkMilliseconds("grace", options.grace);
-  if (options.onError && typeof options.onError !== "function") {
-    throw new TypeError(`onError must be a function, not ${describe(options.onError)}`);
+  checkDrift(options.driftPpm);
+  checkHook("onError", options.onError);
+  checkHook("onRequestEnd", options.onRequestEnd);
+  if (typeof (options.identify ?? true) !== "boolean") {
+    throw new TypeError(`identify must be true or false, not ${describe(options.identify)}`);
   }
   return options;
+}
+
+/** The core checks whether it leaves room in the TTL. An empty string, as from an unset variable, must not mean 0. */
+export function checkDrift(value: unknown): void {
+  if (value === undefined || value === null) return;
+  if (typeof value !== "number" && !(typeof value === "string" && /^\d+$/.test(value))) {
+    throw new TypeError(`driftPpm must be a number of parts per million, not ${describe(value)}`);
+  }
+  if (Number(value) >>> 0 !== Number(value)) {
+    throw new RangeError(`driftPpm must be a whole number from 0 to 999999, not ${Number(value)}`);
+  }
+}
+
+function checkHook(option: string, hook: unknown): void {
+  if (hook && typeof hook !== "function") throw new TypeError(`${option} must be a function, not ${describe(hook)}`);
 }
 
 export function toLockOptions(given: RequestOptions | null | undefined): RequestOptions {
@@ -214,7 +232,16 @@ function checkMilliseconds(option: string, value: unknown): void {
 /** Returns the timing that `options` and their `defaults` ask for. */
 export function toTiming(options: LeaseOptions, defaults: LeaseOptions): Timing {
   const { ttl = defaults.ttl, grace = defaults.grace } = options;
-  return { term: ttl === undefined ? ttl : ttl * 1_000, grace: grace === undefined ? grace : grace * 1_000 };
+  return {
+    term: ttl === undefined ? ttl : ttl * 1_000,
+    grace: grace === undefined ? grace : grace * 1_000,
+    drift: options.driftPpm ?? defaults.driftPpm,
+  };
+}
+
+/** Returns whether `options` and their `defaults` let a lease record its holder. */
+export function identifies(options: LeaseOptions, defaults: LeaseOptions): boolean {
+  return options.identify ?? defaults.identify ?? true;
 }
 
 function describe(value: unknown): string {

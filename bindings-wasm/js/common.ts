@@ -19,6 +19,7 @@ export type {
   MultiOptions,
   PeriodBounds,
   PeriodOptions,
+  RequestEnd,
   RequestOptions,
 } from "./options.js";
 export type { Turn } from "./period.js";

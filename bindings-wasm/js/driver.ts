@@ -43,6 +43,8 @@ export interface Listener {
   replied(reply: AnyReply): void;
   /** A request failed. If `malformed`, the store returned something that is not a reply. */
   failed(error: unknown, request: AnyRequest, malformed: boolean): void;
+  /** A request has been passed to the store. */
+  sent?(request: AnyRequest): void;
   /** The driver sends nothing any more. */
   stopped?(): void;
 }
@@ -50,6 +52,8 @@ export interface Listener {
 export interface Timing {
   term: Micros | undefined;
   grace: Micros | undefined;
+  /** In parts per million. */
+  drift: number | undefined;
   attemptTimeout?: Micros;
 }
 
@@ -344,6 +348,7 @@ export class Driver implements Caller {
     } catch (error) {
       asked = Promise.reject(error);
     }
+    this.#listener.sent?.(request);
     if (this.#isRinging && asked.answeredAtOnce) return this.#reply(flight, asked.answeredAtOnce);
     asked.then(
       (reply) => this.#reply(flight, reply),

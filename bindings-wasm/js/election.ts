@@ -77,9 +77,11 @@ export class Election implements AsyncDisposable {
   campaign<T>(value: string, options: CampaignOptions, callback: Callback<T>): Promise<T>;
   async campaign<T>(value: string, ...rest: [Callback<T>] | [CampaignOptions, Callback<T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [{}, rest[0]] : rest;
-    if (typeof callback !== "function") throw new TypeError("a campaign needs a function to run as the leader");
-    refuseGenerator(callback);
-    value = toValue(value);
+    value = this.#locks.checked(this.name, options, () => {
+      if (typeof callback !== "function") throw new TypeError("a campaign needs a function to run as the leader");
+      refuseGenerator(callback);
+      return toValue(value);
+    });
     const protocol = electing(this.#store, this.#leaders, () => value);
     const lease = await this.#locks.acquireWith(protocol, this.name, options);
     if (!lease) throw new LeaseDeniedError(this.name, "busy");

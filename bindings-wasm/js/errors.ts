@@ -149,7 +149,7 @@ export function isPermanent(error: unknown): error is StoreError {
 
 /**
  * Returns a lock's name for a message. A store's URL may have been passed as a name by mistake, so anything that could
- * be a credential is left out. Control characters are escaped.
+ * be a credential is left out. Characters that control a terminal, or break or reorder a line, are escaped.
  * @internal
  */
 export function printable(lock: string): string {
@@ -157,7 +157,10 @@ export function printable(lock: string): string {
     .replace(/:\/\/.*@/s, "://***@")
     .replace(/(:\/\/[^?#]*[?#]).+/s, "$1***")
     .replace(/\b(password|passwd|pwd|secret|sig|\w*(?:account|access)key)\s*=.+/is, "$1=***");
-  return hidden.replace(/\p{Cc}/gu, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return hidden.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu, (character) => {
+    const code = character.charCodeAt(0).toString(16);
+    return code.length > 2 ? `\\u${code.padStart(4, "0")}` : `\\x${code.padStart(2, "0")}`;
+  });
 }
 
 /** Loggers print an error's enumerable properties. */

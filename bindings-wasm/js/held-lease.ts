@@ -26,6 +26,7 @@ export class HeldLease implements AsyncDisposable {
   readonly #shared: Shared;
   readonly #released = deferred<boolean>();
   #state: "held" | "released" | "lost" = "held";
+  #isDetached = false;
   // These three are created on first use, because most leases never need them.
   #controller: AbortController | undefined;
   #lost: Deferred<never> | undefined;
@@ -156,6 +157,12 @@ export class HeldLease implements AsyncDisposable {
     return this.#released.promise;
   }
 
+  /** Read it once the lease has `ended`. @internal */
+  get outcome(): "released" | "lost" | "detached" {
+    if (this.#isDetached) return "detached";
+    return this.#state === "lost" ? "lost" : "released";
+  }
+
   /** Ends the lease `atMost` ms from now, and aborts its signal one grace period before that. @internal */
   limit(atMost: number, hasOwnGrace: boolean): void {
     if (this.#state !== "held") return;
@@ -204,7 +211,10 @@ export class HeldLease implements AsyncDisposable {
   detach(): Promise<DetachStep> {
     return new Promise((resolve) =>
       this.#driver.detach((step) => {
-        if (step.kind === "detached") this.#state = "released";
+        if (step.kind === "detached") {
+          this.#state = "released";
+          this.#isDetached = true;
+        }
         resolve(step);
       }),
     );

@@ -57,6 +57,10 @@ export class LocalQueue implements PoolUser<Queued> {
     queues.set(name, this);
   }
 
+  get hasOutcome(): boolean {
+    return this.#pool.hasOutcome;
+  }
+
   has(waiter: Queued): boolean {
     return this.#members.has(waiter);
   }

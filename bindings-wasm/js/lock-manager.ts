@@ -2,6 +2,7 @@
 import { Acquirer } from "./acquirer.js";
 import { Acquisition } from "./acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "./arguments.js";
+import { clock } from "./clock.js";
 import { entropy, toHex } from "./entropy.js";
 import { fencedMethods } from "./fenced/hook.js";
 import type { FencedLockBlock, FencedLockOptions } from "./fenced/types.js";
@@ -10,6 +11,7 @@ import { type LeaseGroup, MultiLease, type Parts, Permit, ReadLease, leasesOf } 
 import { type Closable, LIFETIME, Lifetime } from "./lifetime.js";
 import { acquireMembers } from "./members.js";
 import type {
+  LeaseOptions,
   LockMember,
   LockOptions,
   ManagerOptions,
@@ -22,13 +24,14 @@ import type {
 import type { PartOptions } from "./owner.js";
 import { Period, type Turn } from "./period.js";
 import type { Protocol } from "./protocol.js";
+import { type RequestReport, reportFor } from "./request-report.js";
 import { refuseGenerator, runUnder } from "./run-under.js";
 import type { Store } from "./store.js";
 import { type Warn, warner } from "./stores/self-check.js";
-import { MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
+import { LEASE_OPTIONS, MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "./unknown-options.js";
 import { warnOfUnseenNull } from "./unseen-null.js";
 
-const CAMPAIGN_OPTIONS = ["ttl", "grace", "onError", "signal", "atMost", "ifAvailable", "mode", "steal"];
+const CAMPAIGN_OPTIONS = [...LEASE_OPTIONS, "signal", "atMost", "ifAvailable", "mode", "steal"];
 
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
@@ -141,8 +144,10 @@ export class LockManager implements AsyncDisposable {
   request<T>(name: string, options: LockOptions, callback: Callback<HeldLease | null, T>): Promise<T>;
   async request<T>(name: string, ...rest: [Callback<any, T>] | [RequestOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
-    checkCallback(callback);
-    const lease = await this.#acquire(name, options);
+    const lease = await this.#reported(name, options, (report) => {
+      checkCallback(callback);
+      return this.#acquire(name, options, report);
+    });
     if (!lease) warnOfUnseenNull(callback, toName(name), this.#warn);
     return runUnder(lease, options?.signal, callback);
   }
@@ -161,8 +166,10 @@ export class LockManager implements AsyncDisposable {
   ): Promise<T>;
   async requestAll<T>(names: Members, ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]): Promise<T> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
-    checkCallback(callback);
-    const leases = await this.acquireAll(names, options);
+    const leases = await this.#reported(undefined, options, (report) => {
+      checkCallback(callback);
+      return this.#acquireAll(names, options, report);
+    });
     if (!leases) warnOfUnseenNull(callback, undefined, this.#warn);
     return runUnder(leases, options?.signal, callback);
   }
@@ -228,7 +235,7 @@ export class LockManager implements AsyncDisposable {
   acquire(name: string, options?: LockOptions): Promise<HeldLease | null>;
   acquire(name: string, options?: RequestOptions): Promise<HeldLease | LeaseGroup | null> {
     try {
-      return this.#acquire(name, options);
+      return this.#reported(name, options, (report) => this.#acquire(name, options, report));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -241,16 +248,8 @@ export class LockManager implements AsyncDisposable {
     names: Members,
     options: Options | undefined,
   ): Promise<MultiLease | OrTurn<Options, MultiLease> | OrBusy<Options>>;
-  async acquireAll(names: Members, given?: MultiOptions): Promise<MultiLease | null> {
-    const options = this.#toOptions(given);
-    const members = toMembers(names, options, this.#acquirer.store);
-    const period = this.#periodOf(members[0]!, options);
-    const acquisition = new Acquisition(this[LIFETIME], members[0]!.name, options.signal);
-    return acquisition.run(async () => {
-      const held = await this.#acquireMembers(members, options, acquisition);
-      const leases = held && new MultiLease(held);
-      return leases && period ? period.begin(leases, acquisition) : leases;
-    });
+  async acquireAll(names: Members, options?: MultiOptions): Promise<MultiLease | null> {
+    return this.#reported(undefined, options, (report) => this.#acquireAll(names, options, report));
   }
 
   /**
@@ -290,24 +289,71 @@ export class LockManager implements AsyncDisposable {
 
   /** @internal */
   async acquireWith(protocol: Protocol, name: string, given: MultiOptions | undefined): Promise<HeldLease | null> {
-    const options = this.#toOptions(given, CAMPAIGN_OPTIONS);
-    if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
-    const acquisition = new Acquisition(this[LIFETIME], name, options.signal);
-    return acquisition.run(async () => {
-      const lease = await this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol);
-      if (lease) this.#limit([lease], options);
-      return lease;
+    return this.#reported(name, given, (report) => {
+      const options = this.#toOptions(given, CAMPAIGN_OPTIONS);
+      if (options.mode === "shared") throw new DOMException("an election has no shared mode", "NotSupportedError");
+      const acquisition = new Acquisition(this[LIFETIME], name, options.signal, report);
+      return acquisition.run(async () => {
+        const lease = await this.#acquirer.plain(toName(name), partOptions(options, acquisition), protocol);
+        if (lease) this.#granted([lease], options, acquisition);
+        return lease;
+      });
     });
   }
 
-  #acquire(name: string, given: RequestOptions | undefined): Promise<HeldLease | LeaseGroup | null> {
+  /** Returns the result of `check`, which checks a request's arguments. If it throws, that request has ended. @internal */
+  checked<Result>(name: unknown, options: LeaseOptions | undefined, check: () => Result): Result {
+    try {
+      return check();
+    } catch (error) {
+      reportFor(name, options, this.#acquirer.shared.defaults)?.failed(error);
+      throw error;
+    }
+  }
+
+  /** Makes one request, of which `onRequestEnd` hears if there is such a hook. */
+  #reported<Lease>(
+    name: unknown,
+    options: RequestOptions | undefined,
+    acquire: (report?: RequestReport) => Promise<Lease>,
+  ): Promise<Lease> {
+    const report = reportFor(name, options, this.#acquirer.shared.defaults);
+    return report ? report.follow(() => acquire(report)) : acquire();
+  }
+
+  #acquireAll(names: Members, given: MultiOptions | undefined, report?: RequestReport): Promise<MultiLease | null> {
+    const options = this.#toOptions(given);
+    const members = toMembers(names, options, this.#acquirer.store);
+    const period = this.#periodOf(members[0]!, options);
+    const acquisition = new Acquisition(this[LIFETIME], members[0]!.name, options.signal, report);
+    if (!period) acquisition.waitsSince = clock.now();
+    return acquisition.run(async () => {
+      const held = await this.#acquireMembers(members, options, acquisition);
+      const leases = held && new MultiLease(held);
+      return leases && period ? period.begin(leases, acquisition) : leases;
+    });
+  }
+
+  #acquire(
+    name: string,
+    given: RequestOptions | undefined,
+    report?: RequestReport,
+  ): Promise<HeldLease | LeaseGroup | null> {
     const options = this.#toOptions(given);
     const member = toMember(name, options, this.#acquirer.store);
     const isExclusive = member.limit === undefined && member.mode !== "shared";
     const period = this.#periodOf(member, options);
-    const acquisition = new Acquisition(this[LIFETIME], member.name, options.signal);
+    const acquisition = new Acquisition(this[LIFETIME], member.name, options.signal, report);
+    if (!period) acquisition.waitsSince = clock.now();
     if (isExclusive && !period && options.atMost === undefined) {
-      return acquisition.run(() => this.#acquirer.exclusive(member.name, partOptions(options, acquisition)));
+      return acquisition.run(() => {
+        const acquiring = this.#acquirer.exclusive(member.name, partOptions(options, acquisition));
+        if (!report) return acquiring;
+        return acquiring.then((lease) => {
+          if (lease) report.granted([lease]);
+          return lease;
+        });
+      });
     }
     return acquisition.run<HeldLease | LeaseGroup | null>(async () => {
       const parts = (await this.#acquireMembers([member], options, acquisition))?.[0];
@@ -339,12 +385,13 @@ export class LockManager implements AsyncDisposable {
   ): Promise<Parts[] | null> {
     const { signal } = acquisition;
     const held = await acquireMembers(this.#acquirer, members, { ...partOptions(options, acquisition), signal });
-    if (held) this.#limit(leasesOf(held), options);
+    if (held) this.#granted(leasesOf(held), options, acquisition);
     return held;
   }
 
-  /** Starts the time limit, if the options have one. */
-  #limit(leases: HeldLease[], options: RequestOptions): void {
+  /** Notes the grant, and starts the time limit if the options have one. */
+  #granted(leases: HeldLease[], options: RequestOptions, { report }: Acquisition): void {
+    report?.granted(leases);
     if (options.atMost === undefined) return;
     const grace = options.grace ?? this.#acquirer.shared.defaults.grace ?? null;
     for (const lease of leases) lease.limit(Number(options.atMost), grace !== null);
@@ -352,10 +399,10 @@ export class LockManager implements AsyncDisposable {
 }
 
 function partOptions(
-  { ttl, grace, onError, signal, ifAvailable }: RequestOptions,
+  { ttl, grace, driftPpm, identify, onError, signal, ifAvailable }: RequestOptions,
   acquisition: Acquisition,
 ): PartOptions {
-  return { ttl, grace, onError, signal, ifAvailable, owner: acquisition };
+  return { ttl, grace, driftPpm, identify, onError, signal, ifAvailable, owner: acquisition };
 }
 
 function checkCallback(callback: unknown): void {

@@ -1,14 +1,16 @@
 // One lease at the store, from its first request to its end.
+import { clock } from "./clock.js";
 import { Driver, type DriverEvent, type Listener, type Timing } from "./driver.js";
 import { entropy } from "./entropy.js";
 import { AccessDenied, LeaseDeniedError, LeaseLostError, isPermanent } from "./errors.js";
 import { HeldLease, type TokenWentBack } from "./held-lease.js";
+import { noteHolder } from "./long-waits.js";
 import type { Failure, Outcome, Owner, Part } from "./owner.js";
 import type { AnyReply, AnyRequest, Protocol } from "./protocol.js";
 import type { Role, TurnstileHolder } from "./role.js";
 import type { Shared } from "./shared.js";
-import type { Store } from "./store.js";
-import type { Token } from "./vocabulary.js";
+import { type HolderRecord, type Store, holdersOf } from "./store.js";
+import type { Instant, Nonce, Token } from "./vocabulary.js";
 
 /** A store that has never given a valid reply is given up after this many malformed ones. */
 const MAX_MALFORMED = 3;
@@ -23,6 +25,8 @@ export interface RequestPlan {
   readonly role: Role;
   readonly timing: Timing;
   readonly isTry: boolean;
+  /** Whether its holder is recorded at the first renewal. */
+  readonly identifies: boolean;
 }
 
 /** Unless it is withdrawn, a wait ends with one call of `granted`, `busy` or `denied`. */
@@ -50,6 +54,10 @@ export class LockRequest implements Listener, Part {
   #lease: HeldLease | undefined;
   #tokenWentBack: TokenWentBack | undefined;
   #quorumWatch: AbortController | undefined;
+  #grantedAt: Instant = 0;
+  /** That of the latest renewal. */
+  #nonce: Nonce = 0n;
+  #holderRecord: HolderRecord | undefined;
   #malformedReplies = 0;
   #failedReleases = 0;
 
@@ -137,6 +145,12 @@ export class LockRequest implements Listener, Part {
     this.#lease?.notify(event);
   }
 
+  sent(request: AnyRequest): void {
+    if (request.kind === "renew") this.#nonce = request.nonce;
+    // The deletion follows the release at once, because the caller may close its client when that has ended.
+    if (request.kind === "release" && this.#lease?.releasing) this.#endHolderRecord();
+  }
+
   replied(reply: AnyReply): void {
     const { shared, timing, role } = this.#plan;
     shared.errors.succeeded();
@@ -146,15 +160,18 @@ export class LockRequest implements Listener, Part {
     if (reply.kind === "renewed" && this.#state === "held" && this.#owner.isComplete) {
       shared.nesting.renewed(this.#callersName, timing.term ?? reply.term);
     }
+    if (reply.kind === "renewed") this.#recordHolder();
     if (this.#state !== "waiting") return;
 
     workingStores.add(this.#driver.store);
+    const holder = reply.kind === "busy" && "holder" in reply ? reply.holder : undefined;
+    if (role.takesTurns) noteHolder(this.#plan.name, holder);
     if (reply.kind === "enqueued") {
       this.#listener.enqueued();
       role.mustWait?.();
     } else if (reply.kind === "busy") {
       role.mustWait?.();
-      this.#turnstile?.busy("holder" in reply ? reply.holder : undefined);
+      this.#turnstile?.busy(holder);
       this.#watchQuorum();
     }
   }
@@ -192,6 +209,29 @@ export class LockRequest implements Listener, Part {
     this.#listener.record({ error: lastError, isBlocked: isWaiting && isBusyOrFailed, latency });
   }
 
+  /** If the process has too many records, the next renewal tries again. */
+  #recordHolder(): void {
+    if (this.#plan.identifies && this.#state === "held" && !this.#lease!.releasing) {
+      this.#holderRecord ??= this.#startHolderRecord();
+      this.#holderRecord?.renewed();
+    }
+  }
+
+  #startHolderRecord(): HolderRecord | undefined {
+    const { shared, name, role } = this.#plan;
+    const token = this.#lease!.grantedToken;
+    const grants = [{ name, nonce: this.#nonce, token, isShared: Boolean(role.shared) }];
+    if (role.permit) grants.push({ ...role.permit.slotOf(token), isShared: false });
+
+    const isFailing = () => this.#driver.lastError !== undefined;
+    return holdersOf(shared.store)?.record?.({ grants, grantedAt: this.#grantedAt, owner: this.#owner, isFailing });
+  }
+
+  #endHolderRecord(): void {
+    this.#holderRecord?.end();
+    this.#holderRecord = undefined;
+  }
+
   #watchQuorum(): void {
     const { quorum } = this.#driver.store;
     if (this.#plan.isTry || !quorum?.watch || this.#quorumWatch) return;
@@ -213,6 +253,7 @@ export class LockRequest implements Listener, Part {
     const { shared, name } = this.#plan;
     this.#stopWaiting();
     this.#state = "held";
+    this.#grantedAt = clock.now();
 
     shared.tokens.record(name, token);
     shared.nesting.granted(this.#callersName);
@@ -235,6 +276,7 @@ export class LockRequest implements Listener, Part {
     const previous = this.#state;
     this.#state = "over";
     this.#driver.unref();
+    this.#endHolderRecord();
 
     if (previous === "waiting") this.#stopWaiting();
     if (previous === "held") this.#listener.leaseEnded();

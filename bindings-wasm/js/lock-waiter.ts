@@ -21,11 +21,12 @@ export class LockWaiter extends Waiter<HeldLease> implements Listed, PageWatcher
   #heartbeat: Heartbeat | undefined;
 
   constructor(queues: Map<string, LocalQueue>, plan: RequestPlan, ttl: Micros, options: PartOptions) {
-    const { shared, timing, role, protocol, isTry } = plan;
+    const { shared, timing, role, protocol, isTry, identifies } = plan;
+    const { grace, drift } = timing;
     const races = Boolean(role.takesTurns) && !isTry && protocol.store.waiting !== "queue";
     // In a Worker, timers and sockets end with their HTTP request.
     const sharesAttempts = races && !IN_WORKER;
-    super({ shared, ttl, grace: timing.grace, isReader: Boolean(role.shared), sharesAttempts }, options);
+    super({ shared, ttl, grace, drift, identifies, isReader: Boolean(role.shared), sharesAttempts }, options);
 
     this.plan = plan;
     this.races = races;
@@ -94,6 +95,10 @@ export class LockWaiter extends Waiter<HeldLease> implements Listed, PageWatcher
 
   protected get lastError(): unknown {
     return this.#queue?.lastErrorOf(this);
+  }
+
+  protected get hasOutcome(): boolean {
+    return Boolean(this.#queue?.hasOutcome);
   }
 
   protected leave(reason: unknown): void {

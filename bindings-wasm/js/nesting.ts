@@ -2,6 +2,7 @@
 // callers, and an inner request that nobody awaits is legal.
 import { clock } from "./clock.js";
 import { printable } from "./errors.js";
+import { noteWarning } from "./long-waits.js";
 import type { Warn } from "./stores/self-check.js";
 import type { Instant, Micros } from "./vocabulary.js";
 
@@ -13,6 +14,8 @@ interface Waits {
   readonly began: Map<object, Instant>;
   /** When the manager last acquired the name. A queue that moves is not stuck, however long it is. */
   grantedAt: Instant;
+  /** Whether the manager has renewed a lease of the name since then. */
+  isBehindOwnLease: boolean;
 }
 
 /** The waits of one manager. It needs no timer, because a holder that blocks them keeps renewing. */
@@ -26,7 +29,7 @@ export class NestingCheck {
   }
 
   waitBegan(name: string, waiter: object): void {
-    const waits = this.#waits.get(name) ?? { began: new Map(), grantedAt: 0 };
+    const waits = this.#waits.get(name) ?? { began: new Map(), grantedAt: 0, isBehindOwnLease: false };
     waits.began.set(waiter, clock.now());
     this.#waits.set(name, waits);
   }
@@ -39,19 +42,28 @@ export class NestingCheck {
 
   granted(name: string): void {
     const waits = this.#waits.get(name);
-    if (waits) waits.grantedAt = clock.now();
+    if (!waits) return;
+    waits.grantedAt = clock.now();
+    waits.isBehindOwnLease = false;
+  }
+
+  /** Returns whether a later renewal may warn of the waits for `name`. */
+  mayWarn(name: string): boolean {
+    return Boolean(this.#waits.get(name)?.isBehindOwnLease) && this.#canReport(name);
   }
 
   /** Warns if the oldest waiter has been behind the renewed lease for that lease's `ttl`. */
   renewed(name: string, ttl: Micros): void {
     const waits = this.#waits.get(name);
-    if (!waits || this.#reported.has(name) || this.#reported.size === MAX_NAMES) return;
+    if (!waits || !this.#canReport(name)) return;
+    waits.isBehindOwnLease = true;
 
     const [oldest] = waits.began.values();
     const blockedSince = Math.max(oldest!, waits.grantedAt);
     if (clock.now() - blockedSince < ttl) return;
 
     this.#reported.add(name);
+    noteWarning(name);
     try {
       this.#warn(
         `a request for "${printable(name)}" has waited for a whole TTL behind a lease of its own manager; a likely ` +
@@ -62,5 +74,9 @@ export class NestingCheck {
       // The holder's renewal must not fail because of it.
       console.error("tenure: onWarning threw", mistake);
     }
+  }
+
+  #canReport(name: string): boolean {
+    return !this.#reported.has(name) && this.#reported.size < MAX_NAMES;
   }
 }

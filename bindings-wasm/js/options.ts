@@ -8,7 +8,28 @@ export interface ErrorContext {
   request: string;
 }
 
-/** The timing of a lease, in milliseconds, and a hook for errors. */
+/** How one request has ended. */
+export interface RequestEnd {
+  /** The name of the lock, or the first of several. It is empty if the request was refused before it had a name. */
+  lock: string;
+  /**
+   * More outcomes may be added.
+   *
+   * - `released`: the lease was held until its release, whether or not the work succeeded.
+   * - `lost`: it ended before that, also by `atMost` or `close`.
+   * - `detached`: a ticket has taken it.
+   * - `busy`: the lock was held, with `ifAvailable` or until `AbortSignal.timeout` ended the wait.
+   * - `cancelled`: another signal or `close` ended the wait.
+   * - `failed`: the arguments were invalid, or the store refused, failed or did not answer before the timeout.
+   */
+  outcome: "released" | "lost" | "detached" | "busy" | "cancelled" | "failed";
+  /** From the call until the grant, or without one until the end. */
+  waitedMs: number;
+  /** From the grant until the lease was lost or its release ended. It is 0 without a grant. */
+  heldMs: number;
+}
+
+/** The timing of a lease, in milliseconds, and the hooks of its request. */
 export interface LeaseOptions {
   /**
    * The lease's TTL. It is renewed automatically; a crashed holder is replaced after about this long. Default: 30 s.
@@ -20,19 +41,35 @@ export interface LeaseOptions {
    */
   grace?: number | undefined;
   /**
+   * By how much the clock rates of this machine and the store may differ, in parts per million. The holder relies on
+   * that much less of each `ttl`. A bound that leaves no room for renewals is a `RangeError`. Default: 1,000.
+   */
+  driftPpm?: number | undefined;
+  /**
+   * In Node, on `redis()` and `postgres()`, a lease that lives until its first renewal records its host, process ID and
+   * start for `tenure status`. A process records 64 leases at a time. `false` turns that off, but has no effect on a
+   * store from `identify()` of `tenure/admin`.
+   */
+  identify?: boolean | undefined;
+  /**
    * Called for each request to the store that fails, including those that are retried. Without it, a wait that keeps
    * failing is reported once with `console.warn`. So is a refused renewal. A failure goes to the `onError` of each of
    * the manager's waiters for that lock, except in Cloudflare Workers.
    */
   onError?: ((error: Error, context: ErrorContext) => void) | undefined;
+  /**
+   * Called once for each request or campaign, when its lease has ended or it has ended without one. A request's own hook
+   * replaces the manager's. What it throws goes to `console.error`.
+   */
+  onRequestEnd?: ((end: RequestEnd) => void) | undefined;
 }
 
 /** Defaults for all requests of a manager or an election. */
 export interface ManagerOptions extends LeaseOptions {
   /**
    * Receives the warnings about unknown options, callbacks that cannot see a `null` lease, requests that seem to be
-   * nested, scheduled jobs, such as an unexpected skip, and failures after the commit of `fenced`, and those of a store
-   * that is given as a URL. Default: `console.warn`.
+   * nested, waits that have lasted a whole `ttl`, scheduled jobs, such as an unexpected skip, and failures after the
+   * commit of `fenced`, and those of a store that is given as a URL. Default: `console.warn`.
    */
   onWarning?: ((message: string) => void) | undefined;
 }

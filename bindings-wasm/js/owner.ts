@@ -2,7 +2,7 @@
 // a writer's waits for the turnstile, and a permit's for slots. So an attempt goes to a call with all that it holds.
 import type { HeldLease } from "./held-lease.js";
 import type { ErrorContext, LockOptions } from "./options.js";
-import type { Micros } from "./vocabulary.js";
+import type { Instant, Micros } from "./vocabulary.js";
 
 /** The options of one request, and what it belongs to. */
 export type PartOptions = LockOptions & { readonly owner: Owner };
@@ -13,6 +13,10 @@ export interface Owner {
   readonly isComplete: boolean;
   /** Set for an attempt, whose pool must learn how its requests fare. */
   readonly observer?: Observer;
+  /** Set for a call whose long waits get a warning. */
+  readonly waitsSince?: Instant | undefined;
+  /** Tells a call that its signal has ended a wait, and whether the store had said that the lock was held. */
+  waitAborted?(wasBusy: boolean): void;
   add(part: Part): void;
   delete(part: Part): void;
 }

@@ -47,7 +47,8 @@ export function acquirePermit(
   }
 
   const key = `${hold ? "permits" : "slots"} ${queue}`;
-  return admit(acquirer, { name, key, limit, listed: { name: queue, role: {} }, ask }, callersOptions);
+  const heldName = hold ? name : derivedName(name, { kind: "slot", number: 0 });
+  return admit(acquirer, { name, heldName, key, limit, listed: { name: queue, role: {} }, ask }, callersOptions);
 }
 
 /** If the slot is lost meanwhile, it is returned alone. Its aborted signal makes the caller start again. */

@@ -65,6 +65,8 @@ export interface Store {
   readonly isTaken?: (lock: string, timeout: Pick<Call, "signal">) => Promise<boolean>;
   /** For a held lease whose holder is recorded, returns a function that records it as detached. @internal */
   readonly ticketRecorder?: (lock: string, token: Token) => (() => Promise<void>) | undefined;
+  /** Set if this process can record and read who holds a lock. Read it with `holdersOf`. @internal */
+  readonly holders?: Holders | undefined;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
 }
@@ -130,6 +132,48 @@ export interface PermitStore extends Store {
 /** A copy of a store with another `ask` has none, because that must get the requests for slots. @internal */
 export function permitsOf({ ask, sharing }: Store): Permits | undefined {
   return sharing?.permits?.beside === ask ? sharing.permits : undefined;
+}
+
+/** The records in which a store's holders say who they are. @internal */
+export interface Holders {
+  /** The `ask` of the store whose records these are. */
+  readonly beside: Store["ask"];
+  /** Starts the record of a lease, unless the process has too many. */
+  record?(lease: RenewedLease): HolderRecord | undefined;
+  /** Describes a holder of the lock for a message, if one is recorded. */
+  describe(name: string): Promise<string | undefined>;
+}
+
+/** @internal */
+export interface RenewedLease {
+  /** A permit has two. */
+  readonly grants: readonly Grant[];
+  readonly grantedAt: Instant;
+  /** Has the record as a part until that is deleted, so that `close` waits for it. */
+  readonly owner: { add(part: object): void; delete(part: object): void };
+  /** Returns whether the lease's latest request to the store has failed. */
+  isFailing(): boolean;
+}
+
+/** @internal */
+export interface Grant {
+  readonly name: string;
+  readonly nonce: Nonce;
+  readonly token: Token;
+  readonly isShared: boolean;
+}
+
+/** Neither method waits or fails. @internal */
+export interface HolderRecord {
+  /** Writes the record if that is due. */
+  renewed(): void;
+  /** Deletes it. Call this once. */
+  end(): void;
+}
+
+/** A copy of a store with another `ask` has none, because it may change the names of locks. @internal */
+export function holdersOf({ ask, holders }: Store): Holders | undefined {
+  return holders?.beside === ask ? holders : undefined;
 }
 
 /** The current leader, its remaining TTL if the store reports it, and its value. */

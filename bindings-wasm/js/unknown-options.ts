@@ -1,12 +1,14 @@
 // Warns about options that have no effect. They are not refused, as in the Web Locks API.
 import { printable } from "./errors.js";
 
-export const MANAGER_OPTIONS = ["ttl", "grace", "onError", "onWarning"];
+export const LEASE_OPTIONS = ["ttl", "grace", "driftPpm", "identify", "onError", "onRequestEnd"];
 
-export const REQUEST_OPTIONS =
-  "ttl grace onError signal ifAvailable steal mode limit slotsOnly atMost oncePer offset period noRetry atLeast due".split(
-    " ",
-  );
+export const MANAGER_OPTIONS = [...LEASE_OPTIONS, "onWarning"];
+
+export const REQUEST_OPTIONS = [
+  ...LEASE_OPTIONS,
+  ..."signal ifAvailable steal mode limit slotsOnly atMost oncePer offset period noRetry atLeast due".split(" "),
+];
 
 /** For the options of other lock libraries. The first match counts. */
 const ADVICE: [RegExp, string][] = [

@@ -39,12 +39,6 @@ js_struct! {
 }
 
 js_struct! {
-    struct RedisRecord: FromJs {
-        keyspace: RedisKeyspace, name: String, nonce: Nonce, record: Option<String>
-    }
-}
-
-js_struct! {
     /// The state of a held lock. For a shared lock, the token is the last that a reader was given.
     struct PostgresSight: ToJs { token: Token, remaining: Micros, shared: bool }
 }
@@ -72,19 +66,6 @@ dialect! {
         let key = certain(Namespace::new(keyspace.prefix.as_bytes()).ok()).key_of(lock);
         let key = key.each_ref().map(Arg::as_bytes).concat();
         redis::run(keyspace, admin::status(lock, ReadStatus(&key)), exchange)
-    }
-
-    /// Stores the record of a holder, or else deletes it.
-    fn redis_admin_record(
-        question: RedisRecord,
-        exchange: Exchange<Vec<String>, RedisAnswer>,
-    ) -> Result<bool, Stop> {
-        let RedisRecord { keyspace, name, nonce, record } = question;
-        let started = match &record {
-            Some(record) => admin::record(name.as_bytes(), nonce, record.as_bytes()),
-            None => admin::forget(name.as_bytes(), nonce),
-        };
-        redis::run(&keyspace, started, exchange)
     }
 
     /// Breaks the grant that has the token, and returns whether there was one.

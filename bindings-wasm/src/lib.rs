@@ -30,6 +30,8 @@ mod etcd;
 mod fence;
 #[cfg(feature = "postgres")]
 mod fenced;
+#[cfg(feature = "postgres")]
+mod holders;
 mod js;
 mod leaders;
 #[cfg(feature = "lease")]

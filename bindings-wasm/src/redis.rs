@@ -102,6 +102,12 @@ js_struct! {
 }
 
 js_struct! {
+    struct RedisRecord: FromJs {
+        keyspace: RedisKeyspace, name: String, nonce: Nonce, record: Option<String>
+    }
+}
+
+js_struct! {
     struct RedisRead: FromJs {
         keyspace: RedisKeyspace, name: String, token: Token, install: bool, key: Option<String>
     }
@@ -305,6 +311,22 @@ dialect! {
             (severity, issue.text())
         }));
         Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
+    }
+}
+
+#[cfg(any(feature = "admin", feature = "full", all(feature = "redis", not(feature = "redlock"))))]
+dialect! {
+    /// Stores the record of a holder, or else deletes it.
+    fn redis_admin_record(
+        question: RedisRecord,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
+        let RedisRecord { keyspace, name, nonce, record } = question;
+        let started = match &record {
+            Some(record) => admin::record(name.as_bytes(), nonce, record.as_bytes()),
+            None => admin::forget(name.as_bytes(), nonce),
+        };
+        run(&keyspace, started, exchange)
     }
 }
 

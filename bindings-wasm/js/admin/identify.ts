@@ -1,9 +1,10 @@
 // Makes the holders on a store record who they are.
+import { encodeRecord, hostName } from "../holder-text.js";
 import type { PermitStore, Store } from "../store.js";
 import type { Warn } from "../stores/self-check.js";
 import type { Nonce } from "../vocabulary.js";
 import type { Backend, Identity } from "./backend.js";
-import { asDetached, encodeRecord } from "./holder.js";
+import { asDetached } from "./holder.js";
 
 /** How often a record that expires is written again, at a renewal. In ms; see adapters/dialects/src/redis/admin.rs. */
 const REFRESH = 30_000;
@@ -71,13 +72,4 @@ export function briefly(work: Promise<unknown>, limit: number): Promise<void> {
     const ended = () => (clearTimeout(timer), resolve());
     work.then(ended, ended);
   });
-}
-
-function hostName(): string {
-  try {
-    return globalThis.process?.getBuiltinModule?.("node:os").hostname() ?? globalThis.location?.hostname ?? "";
-  } catch {
-    // Deno needs a permission for it.
-    return "";
-  }
 }

@@ -3,7 +3,7 @@ import { derivedName } from "../access.js";
 import { toLockName, toName } from "../arguments.js";
 import { isPermanent } from "../errors.js";
 import { lifetimeOf } from "../lifetime.js";
-import { type Permits, type Store, permitsOf } from "../store.js";
+import { type Permits, type Store, holdersOf, permitsOf } from "../store.js";
 import { permanent } from "../stores/failures.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
@@ -27,8 +27,9 @@ export interface IdentifyOptions extends StoreOptions {
 }
 
 /**
- * Returns a copy of `store` whose holders record their host, process ID, start time and `label` for `status`. That
- * takes up to four more requests. A grant waits at most 500 ms for its record, and a failure is only a warning.
+ * Returns a copy of `store` whose holders record their host, process ID, start time and `label` for `status` at
+ * their grant, and not only at their first renewal. That takes up to four more requests. A grant waits at most 500 ms
+ * for its record, and a failure is only a warning.
  */
 export function identify<Given extends Store>(store: Given, options: IdentifyOptions = {}): Given {
   const { label } = options;
@@ -43,7 +44,10 @@ export function identify<Given extends Store>(store: Given, options: IdentifyOpt
       return opened && recorded(opened);
     },
   };
-  return { ...copy, sharing: { ...sharing, readers: recorded(sharing.readers), permits } };
+  // Its leases have a record from the start, and need no second one.
+  const describe = holdersOf(store)?.describe;
+  const holders = describe && { beside: copy.ask, describe };
+  return { ...copy, holders, sharing: { ...sharing, readers: recorded(sharing.readers), permits } };
 }
 
 /** Returns who holds a lock. Never base a decision to write on it. */

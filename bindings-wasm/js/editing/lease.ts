@@ -19,9 +19,10 @@ interface Owner {
   ended(reason: "busy" | "lost" | "failed", error?: Error): void;
 }
 
-/** In ms. */
+/** Durations are in ms. */
 interface Times {
   ttl: number | undefined;
+  driftPpm: number | undefined;
   saveTimeout: number;
 }
 
@@ -36,13 +37,13 @@ export class TurnLease implements Listener {
   #isStarted = false;
 
   /** With `seen`, it is a take-over. Throws if `ttl` is too short, or the store is closed. */
-  constructor(store: HttpStore, name: string, { ttl, saveTimeout }: Times, seen: Editor | undefined, owner: Owner) {
-    this.saves = new Saves(saveTimeout);
+  constructor(store: HttpStore, name: string, times: Times, seen: Editor | undefined, owner: Owner) {
+    this.saves = new Saves(times.saveTimeout);
     this.#lifetime = lifetimeOf(store)!;
     if (this.#lifetime.isClosed) throw closedError(name);
     // An election, because an older instance of the endpoint shows only a holder that has published.
     const protocol = electing(seen ? takingOver(store, seen, this.#ended.signal) : store, store.leaders!, () => "");
-    this.#driver = new Driver(protocol, name, toTiming({ ttl }, {}), this);
+    this.#driver = new Driver(protocol, name, toTiming(times, {}), this);
     this.#owner = owner;
     this.#lifetime.add(this);
   }

@@ -1,5 +1,5 @@
 // Checks the arguments of `editingDraft`, `editingTurn` and `editorList`, and fills in the defaults.
-import { checkPositive } from "../arguments.js";
+import { checkDrift, checkPositive } from "../arguments.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { warner } from "../stores/self-check.js";
 import { warnOfUnknown } from "../unknown-options.js";
@@ -21,7 +21,9 @@ export function turnSettings<Loaded>(store: HttpStore, options: EditingOptions<L
   const idleWarning = duration(options, "idleWarning") ?? Math.min(idleTimeout / 2, 60_000);
   if (idleWarning >= idleTimeout) throw new RangeError("idleWarning must be less than idleTimeout");
   const saveTimeout = duration(options, "saveTimeout") ?? 10_000;
-  const own = { load: options.load, ttl: duration(options, "ttl"), idleTimeout, idleWarning, saveTimeout };
+  const { load, driftPpm } = options;
+  checkDrift(driftPpm);
+  const own = { load, ttl: duration(options, "ttl"), driftPpm, idleTimeout, idleWarning, saveTimeout };
   return { ...own, ...listSettings(store, options, [...Object.keys(own), ...others]) };
 }
 

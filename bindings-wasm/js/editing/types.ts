@@ -42,6 +42,8 @@ export interface EditingOptions<Loaded> extends EditorListOptions {
   load: (proof: string, signal: AbortSignal) => Loaded | PromiseLike<Loaded>;
   /** The lease's TTL. Default: 30,000. */
   ttl?: number | undefined;
+  /** The drift bound in parts per million, as for a `LockManager`. Default: 1,000. */
+  driftPpm?: number | undefined;
   /**
    * Ends the turn after this long without `touch()`. It may be `Infinity`. Default: 900,000, or 15 minutes. It also
    * applies in a hidden tab.

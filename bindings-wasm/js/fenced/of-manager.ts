@@ -33,6 +33,19 @@ const OVERDUE =
 
 /** @internal */
 export async function fencedOfManager(locks: LockManager, [names, ...args]: unknown[]): Promise<unknown> {
+  const unchecked = args.length > 2 ? (args[1] as RequestOptions | undefined) : undefined;
+  const { block, settings, options, members } = locks.checked(names, unchecked, () => toRequest(locks, names, args));
+
+  const { name } = members[0]!;
+  const acquiring = isSeveral(names) ? locks.acquireAll(members, options) : locks.acquire(name, options);
+  const lease = (await acquiring) as HeldLease | LeaseGroup | null;
+  if (!lease) throw new LeaseDeniedError(name, "busy");
+
+  return new SoleTransaction(lease, settings).run(block, options.signal);
+}
+
+/** Checks the arguments, and that the call could commit. */
+function toRequest(locks: LockManager, names: unknown, args: unknown[]) {
   const given = toArguments(args, "name, ");
   const settings = toSettings(given, REQUEST_OPTIONS);
   const options = lockOptionsIn(given.options);
@@ -45,12 +58,7 @@ export async function fencedOfManager(locks: LockManager, [names, ...args]: unkn
   }
   settings.client.refuseOpenTransaction?.();
 
-  const { name } = members[0]!;
-  const acquiring = isSeveral(names) ? locks.acquireAll(members, options) : locks.acquire(name, options);
-  const lease = (await acquiring) as HeldLease | LeaseGroup | null;
-  if (!lease) throw new LeaseDeniedError(name, "busy");
-
-  return new SoleTransaction(lease, settings).run(given.block, options.signal);
+  return { block: given.block, settings, options, members };
 }
 
 /** The transaction for which a lease was acquired, and the lease's release. */

@@ -35,6 +35,7 @@ export class Pool<W extends Waiter> implements AttemptObserver<W> {
   /** No waiter has a longer TTL. It saves searching a long queue during an outage. */
   #longestTtl: Micros = 0;
   #lastError: unknown;
+  #hasOutcome = false;
 
   constructor(user: PoolUser<W>) {
     this.#user = user;
@@ -42,6 +43,11 @@ export class Pool<W extends Waiter> implements AttemptObserver<W> {
 
   get size(): number {
     return this.#waiters.size;
+  }
+
+  /** Whether any of its requests has ended yet. */
+  get hasOutcome(): boolean {
+    return this.#hasOutcome;
   }
 
   get firstWaiter(): W | undefined {
@@ -137,6 +143,7 @@ export class Pool<W extends Waiter> implements AttemptObserver<W> {
 
   record(attempt: Attempt<W>, outcome: Outcome): void {
     this.#lastError = outcome.error;
+    this.#hasOutcome = true;
     if (outcome.latency) this.#link.record(attempt.waiter.settings.ttl, outcome.latency);
 
     attempt.waiter.record(outcome);

@@ -1,6 +1,8 @@
 import { whenAborted } from "../abort.js";
+import { CallersWait } from "../callers-wait.js";
 import { abortReason } from "../errors.js";
 import { deferred } from "../held-lease.js";
+import { watchWait } from "../long-waits.js";
 import type { Failure, Outcome, Part, PartOptions } from "../owner.js";
 import type { Shared } from "../shared.js";
 import type { Micros } from "../vocabulary.js";
@@ -12,6 +14,8 @@ export interface Settings {
   readonly shared: Shared;
   readonly ttl: Micros;
   readonly grace: Micros | undefined;
+  readonly drift: number | undefined;
+  readonly identifies: boolean;
   readonly isReader: boolean;
   /** If not, it uses only its own attempt, which ends with it. */
   readonly sharesAttempts: boolean;
@@ -25,6 +29,7 @@ export abstract class Waiter<Grant = unknown> implements Part {
   readonly #result = deferred<Grant | null>();
   #isWaiting = true;
   #nestingName: string | undefined;
+  #unwatch: (() => void) | undefined;
   #unlisten: (() => void) | undefined;
 
   constructor(settings: Settings, options: PartOptions) {
@@ -46,8 +51,9 @@ export abstract class Waiter<Grant = unknown> implements Part {
     const theirs = other.settings;
     if (!ours.sharesAttempts || !theirs.sharesAttempts) return this === other;
 
-    const hasEqualTiming = ours.ttl === theirs.ttl && ours.grace === theirs.grace;
-    return hasEqualTiming && ours.isReader === theirs.isReader && ours.shared === theirs.shared;
+    const hasEqualTiming = ours.ttl === theirs.ttl && ours.grace === theirs.grace && ours.drift === theirs.drift;
+    const isSameKind = ours.isReader === theirs.isReader && ours.identifies === theirs.identifies;
+    return hasEqualTiming && isSameKind && ours.shared === theirs.shared;
   }
 
   resolve(grant: Grant | null): void {
@@ -87,11 +93,17 @@ export abstract class Waiter<Grant = unknown> implements Part {
   /** The error that keeps it waiting, if any. */
   protected abstract get lastError(): unknown;
 
+  /** Whether any request of its pool has ended yet. */
+  protected abstract get hasOutcome(): boolean;
+
   /** Leaves its pool without a grant. */
   protected abstract leave(reason: unknown): void;
 
-  /** Begins the wait. If it may be waiting for a lease of its own caller, `nestingName` is that lock's name. */
-  protected begin(nestingName: string | undefined): Promise<Grant | null> {
+  /**
+   * Begins the wait. If it may be waiting for a lease of its own caller, `nestingName` is that lock's name. A warning
+   * describes the holder of `heldName`, by default of the same lock.
+   */
+  protected begin(nestingName: string | undefined, heldName?: string): Promise<Grant | null> {
     const { owner, signal, ifAvailable } = this.options;
     owner.add(this);
 
@@ -99,16 +111,30 @@ export abstract class Waiter<Grant = unknown> implements Part {
     if (nestingName !== undefined && !ifAvailable && !owner.observer) {
       this.#nestingName = nestingName;
       this.settings.shared.nesting.waitBegan(nestingName, this);
+      this.#watch(nestingName, heldName ?? nestingName);
     }
 
-    if (signal) this.#unlisten = whenAborted(signal, () => this.cancel(abortReason(signal, this.lastError)));
+    if (signal) this.#unlisten = whenAborted(signal, () => this.#abort(signal));
     return this.#result.promise;
   }
 
   protected endWait(): void {
     this.#isWaiting = false;
     this.#unlisten?.();
+    this.#unwatch?.();
     if (this.#nestingName !== undefined) this.settings.shared.nesting.waitEnded(this.#nestingName, this);
     this.options.owner.delete(this);
+  }
+
+  #watch(name: string, heldName: string): void {
+    const { shared, ttl } = this.settings;
+    const since = this.options.owner.waitsSince;
+    if (since !== undefined) this.#unwatch = watchWait(name, new CallersWait(shared, name, heldName, since, ttl));
+  }
+
+  #abort(signal: AbortSignal): void {
+    const { lastError } = this;
+    this.options.owner.waitAborted?.(this.hasOutcome && lastError === undefined);
+    this.cancel(abortReason(signal, lastError));
   }
 }

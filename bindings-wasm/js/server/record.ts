@@ -1,6 +1,6 @@
 // The holder record of a page's grant: see docs/reference/lock-endpoint.md. Scripts and statements compare its start.
-import { PREFIX, encodeRecord } from "../admin/holder.js";
 import { toHex } from "../entropy.js";
+import { PREFIX, encodeRecord } from "../holder-text.js";
 import type { Nonce } from "../vocabulary.js";
 import type { Held } from "./backend.js";
 import type { User } from "./user.js";

@@ -74,6 +74,8 @@ pub mod advisory;
 pub mod batches;
 mod error_codes;
 pub mod fence;
+#[doc(hidden)]
+pub mod holder_blocks;
 mod layout;
 pub mod leader;
 pub mod lease;

@@ -156,9 +156,14 @@ export class Database {
     }
   }
 
+  /** Like `autocommit`, for a query that limits its own wait for a table. Its failure casts no doubt on that. */
+  withoutProbe(text: string, values: unknown[], timeout: Timeout): Promise<{ rows: object[] }> {
+    return this.#pool?.sendDirectly(text, values, timeout) ?? this.#onClient(text, values, timeout, true);
+  }
+
   /** Sends a new client's probe while it connects, so that its first request has all of its time. It never rejects. */
   async probeLeaseTable(timeout: Timeout): Promise<void> {
-    const send = (probe: string) => this.#pool?.sendProbe(probe, timeout) ?? this.#onClient(probe, [], timeout, true);
+    const send = (probe: string) => this.withoutProbe(probe, [], timeout);
     // The request probes again, and reports what is wrong.
     await this.#tables.pass(`TABLE ${LEASE_TABLE}`, timeout, send).catch(() => {});
   }

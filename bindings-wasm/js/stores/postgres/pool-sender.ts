@@ -39,7 +39,7 @@ export class PoolSender {
     let hasProbed = false;
     for (;;) {
       if (this.#tables.holdsBack(text)) {
-        await this.#tables.pass(text, timeout, (probe) => this.sendProbe(probe, timeout));
+        await this.#tables.pass(text, timeout, (probe) => this.sendDirectly(probe, [], timeout));
         hasProbed = true;
       }
 
@@ -52,8 +52,9 @@ export class PoolSender {
     }
   }
 
-  async sendProbe(probe: string, timeout: Timeout): Promise<Rows> {
-    return this.#query(await this.#checkOut(timeout), probe, [], timeout);
+  /** Sends a query that does not wait long for a table, such as a probe. */
+  async sendDirectly(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+    return this.#query(await this.#checkOut(timeout), text, values, timeout);
   }
 
   async #checkOut(timeout: Timeout): Promise<Pooled> {

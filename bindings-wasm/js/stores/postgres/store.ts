@@ -3,11 +3,13 @@ import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Call, Store } from "../../store.js";
 import { toSight } from "../converse.js";
+import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";
 import { type Reservable, acquireInTurn } from "../reservations.js";
 import { SelfCheck, type StoreOptions, storeWarner } from "../self-check.js";
 import { hasTimedOut } from "../timeouts.js";
 import { type PostgresClient, databaseOf } from "./database.js";
+import { postgresHolders } from "./holders.js";
 import type { PostgresJs } from "./postgres-js.js";
 import { connectTimeoutOf, timeoutWarning } from "./timeouts.js";
 import { wakeUpsOf } from "./wake-ups.js";
@@ -96,6 +98,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     ...exclusive,
     init: () => database.run("postgres_init", undefined, (text) => database.script(text)),
     backend: { postgres: database, check: (signal) => check.ensure(signal, readSettings) },
+    holders: holdersIn(postgresHolders(database), exclusive.ask),
     isTaken: (lock, timeout) => database.run("postgres_taken", lock, sender(timeout, true)),
     sharing: {
       readers: locks("postgres_reader"),

@@ -2,9 +2,11 @@ import { type Closable, closable } from "../../lifetime.js";
 import { wasm } from "../../module.js";
 import type { Permits, Sharing, Store } from "../../store.js";
 import { setPace } from "../fast-pollers.js";
+import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";
 import { type Reservable, acquireInTurn } from "../reservations.js";
 import { Courtesy } from "./courtesy.js";
+import { redisHolders } from "./holders.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
 import { fairQueue } from "./queue.js";
@@ -34,6 +36,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
     backend: { redis: server },
     nameFault: (name) => wasm().redis_name_fault(name),
     leaders: server.leaders(),
+    holders: holdersIn(redisHolders(server), ask),
     isTaken: (name, timeout) => server.run("redis_taken", { name }, timeout, { checked: true }),
     // A fair queue keeps its order only if waiters join the queues of the slots.
     sharing: { ...sharing(server, isFair), hasReaderList: true, permits: isFair ? undefined : permits(server, ask) },

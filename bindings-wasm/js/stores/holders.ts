@@ -1,0 +1,116 @@
+// Records who holds a lease once it has been renewed, and describes a lock's holder to those who wait for it.
+import { clock } from "../clock.js";
+import { askDirectly } from "../direct-request.js";
+import { printable } from "../errors.js";
+import { decodeRecord, encodeRecord, hostName } from "../holder-text.js";
+import type { Grant, HolderRecord, Holders, RenewedLease, Store } from "../store.js";
+import type { Instant, Micros } from "../vocabulary.js";
+import { isNode } from "./builtin.js";
+
+/** The requests for records on one kind of store. None of them may wait for anything at the server. @internal */
+export interface HolderBackend {
+  /** Whether a record expires, and so has to be written again. */
+  readonly expires?: boolean;
+  /** Stores the record of some grants, or else deletes theirs. It sends one request at a time, each with a timeout. */
+  write(grants: readonly Grant[], record?: string): Promise<unknown>;
+  /** Returns the token and the record of each holder that has one. */
+  read(name: string, signal: AbortSignal): Promise<string[][]>;
+}
+
+/** How many leases a process records at a time. */
+const MAX_RECORDS = 64;
+
+/** How often a record that expires is written again; see adapters/dialects/src/redis/admin.rs. */
+const REFRESH: Micros = 30_000_000;
+
+let recordCount = 0;
+
+/** The latest write. Each waits for the one before, so that a renewal never finds more than one ahead of it. */
+let lastWrite: Promise<unknown> = Promise.resolve();
+
+/** Returns `undefined` outside Node. A bundler may give a page a `process`, and Electron gives it a real one. @internal */
+export function holdersIn(backend: HolderBackend, beside: Store["ask"]): Holders | undefined {
+  if (!isNode() || !process.versions?.node || globalThis.document) return undefined;
+  const ended = new Set<LeaseRecord>();
+  return {
+    beside,
+    record: (lease) => (recordCount < MAX_RECORDS ? new LeaseRecord(backend, ended, lease) : undefined),
+    describe: async (name) => describe(await askDirectly((signal) => backend.read(name, signal))),
+  };
+}
+
+class LeaseRecord implements HolderRecord {
+  readonly #backend: HolderBackend;
+  /** The store's records that wait for their deletion. */
+  readonly #ended: Set<LeaseRecord>;
+  readonly #lease: RenewedLease;
+  readonly #text: string;
+  /** A renewal writes it from then on. */
+  #due: Instant = 0;
+  #mayExist = false;
+  #hasEnded = false;
+
+  constructor(backend: HolderBackend, ended: Set<LeaseRecord>, lease: RenewedLease) {
+    const since = Math.round(Date.now() - (clock.now() - lease.grantedAt) / 1_000);
+    this.#backend = backend;
+    this.#ended = ended;
+    this.#lease = lease;
+    this.#text = encodeRecord(hostName(), process.pid, undefined, since);
+
+    recordCount++;
+    lease.owner.add(this);
+  }
+
+  renewed(): void {
+    if (clock.now() < this.#due) return;
+    this.#due = Infinity;
+
+    lastWrite = lastWrite.then(async () => {
+      if (this.#hasEnded) return;
+      this.#mayExist = true;
+      const isWritten = await this.#write([this], this.#text);
+
+      const now = clock.now();
+      // The pauses between failures grow with the age of the lease.
+      if (!isWritten) this.#due = now + Math.min((now - this.#lease.grantedAt) / 2, REFRESH);
+      else if (this.#backend.expires) this.#due = now + REFRESH;
+    });
+  }
+
+  /** Records that end together are deleted together, because the application may close its client next. */
+  end(): void {
+    this.#hasEnded = true;
+    this.#ended.add(this);
+
+    lastWrite = lastWrite.then(async () => {
+      const records = [...this.#ended];
+      this.#ended.clear();
+      await this.#write(records.filter((record) => record.#mayExist));
+
+      recordCount -= records.length;
+      for (const record of records) record.#lease.owner.delete(record);
+    });
+  }
+
+  /** Never rejects. It spares a store that fails, whose timeouts would hold up all other records and the exit. */
+  async #write(records: LeaseRecord[], text?: string): Promise<boolean> {
+    const grants = records.flatMap((record) => (record.#lease.isFailing() ? [] : record.#lease.grants));
+    if (grants.length === 0) return false;
+
+    return this.#backend.write(grants, text).then(
+      () => true,
+      () => false,
+    );
+  }
+}
+
+/** Describes one holder in the words of `tenure status`. */
+function describe(holders: string[][]): string | undefined {
+  const [token, record = ""] = holders[0] ?? [];
+  const { host, pid, label, since } = decodeRecord(record);
+  if (!since) return undefined;
+
+  const who = pid === undefined ? "a ticket issued" : `pid ${pid}`;
+  const labelled = label === undefined ? "" : `, label "${printable(label)}"`;
+  return `${who} on ${printable(host!)}${labelled} (token ${token}) since ${since.toISOString()}`;
+}

@@ -1,0 +1,370 @@
+// The record that a lease gets at its first renewal, on real servers.
+import assert from "node:assert/strict";
+import { hostname } from "node:os";
+import { pid } from "node:process";
+import { after, afterEach, describe, test } from "node:test";
+
+import { Redis } from "ioredis";
+import pg from "pg";
+import connect from "postgres";
+import { identify, status } from "tenure/admin";
+import { Election } from "tenure/election";
+import { editorList, http } from "tenure/http";
+import { postgres } from "tenure/postgres";
+import { LockManager, redis } from "tenure/redis";
+import { lockEndpoint } from "tenure/server";
+import { detach } from "tenure/ticket";
+
+import { quiet, sleep, until } from "./behaviour/helpers.mjs";
+import { skipper } from "./skip-time.mjs";
+
+// Hooks run in order, and the clients must close before their servers.
+after(() => Promise.all([operator.end(), pool.end(), single.end(), sql.end(), ioClient.disconnect()]));
+const { startPostgres, startRedis } = await import("./servers.mjs");
+
+const [database, server] = await Promise.all([startPostgres(), startRedis()]);
+const operator = new pg.Pool({ connectionString: database.url });
+const pool = new pg.Pool({ connectionString: database.url, max: 1 });
+const single = new pg.Client(database.url);
+const sql = connect(database.url, { max: 1, onnotice: assert.fail });
+const ioClient = new Redis(server.url);
+await single.connect();
+await postgres(operator).init();
+
+/** So long that only `timeOf` makes a renewal due, and that no machine is too slow for it. */
+const TTL = 600_000;
+const MAX_RECORDS = 64;
+const limit = { timeout: 300_000 };
+
+/** What the holders' hooks have heard. A request that is in flight when time is skipped times out, which is no fault. */
+const complaints = [];
+const strict = {
+  ttl: TTL,
+  onError: (error) => error.kind === "unreachable" || complaints.push(error),
+  onWarning: (text) => complaints.push(text),
+};
+afterEach(() => assert.deepEqual(complaints.splice(0), []));
+
+const inRedis = async () => (await ioClient.keys("*__tenure:1:holder:*")).length;
+const inTable = async () => (await operator.query("SELECT FROM tenure_v1_holder")).rowCount;
+
+/** Each store, and a function that counts the records in its server. */
+const stores = {
+  Redis: [redis(server.url, quiet), inRedis],
+  "ioredis, fair": [redis(ioClient, { prefix: "a:", queue: "fair", ...quiet }), inRedis],
+  "a pool of one": [postgres(pool, quiet), inTable],
+  "a single client": [postgres(single, quiet), inTable],
+  "postgres.js": [postgres(sql, quiet), inTable],
+};
+
+/** Returns a function that lets time pass for all leases, by default until their next renewal has been sent. */
+function timeOf(t) {
+  const skip = skipper(t);
+  return async (milliseconds = TTL / 3 + 1_000) => {
+    skip(milliseconds);
+    // A lease looks at the clock once a second, and timers ring in order.
+    await sleep(1_100);
+  };
+}
+
+async function recorded(store, name) {
+  let holder;
+  await until(async () => ([holder] = (await status(store, name)).holders)[0]?.pid !== undefined);
+  return holder;
+}
+
+/** Resolves once `store` has recorded another lease. Records are sent in order, so no earlier one is still to come. */
+async function afterEarlierRecords(store, pass) {
+  const locks = new LockManager(store, strict);
+  const lease = await locks.acquire("witness");
+  await pass();
+  await recorded(store, "witness");
+  await lease.release();
+  await locks.close();
+}
+
+for (const [title, [store, count]] of Object.entries(stores)) {
+  describe(title, () => {
+    test("each kind of lease is recorded from its first renewal until its release", limit, async (t) => {
+      const pass = timeOf(t);
+      const locks = new LockManager(store, strict);
+      const before = Date.now();
+      const leases = [
+        await locks.acquire("lock"),
+        await locks.acquire("read", { mode: "shared" }),
+        await locks.acquire("permit", { limit: 1 }),
+        await locks.acquireAll(["one", "two"]),
+      ];
+      const granted = Date.now();
+      assert.equal(await count(), 0);
+
+      await pass();
+      for (const name of ["lock", "read", "permit", "permit~slot~0", "one", "two"]) {
+        const holder = await recorded(store, name);
+        assert.deepEqual([holder.host, holder.pid], [hostname(), pid]);
+        // The clock counts a step of the wall clock only beyond 20 ms.
+        assert.ok(holder.since >= before - 50 && holder.since <= granted + 50, `${name} began at ${holder.since}`);
+      }
+
+      await Promise.all(leases.map((lease) => lease.release()));
+      await locks.close();
+      assert.equal(await count(), 0);
+    });
+
+    test("a long wait names the recorded holder, on one line", limit, async (t) => {
+      const pass = timeOf(t);
+      const warnings = [];
+      const holders = new LockManager(store, strict);
+      const labelled = new LockManager(identify(store, { label: "a\nb\u202e" }), strict);
+      const leases = [await holders.acquire("read", { mode: "shared" }), await labelled.acquire("labelled")];
+      await pass();
+      const { token, since } = await recorded(store, "read");
+
+      const locks = new LockManager(store, { ttl: TTL / 10, onWarning: (text) => warnings.push(text), onError() {} });
+      const waits = Promise.allSettled([locks.acquire("read"), locks.acquire("labelled")]);
+      await pass(TTL / 10);
+      await until(() => warnings.length === 2);
+      await locks.close();
+      await waits;
+
+      const [ofLabelled, ofReader] = warnings.toSorted();
+      assert.ok(ofReader.endsWith(`held by pid ${pid} on ${hostname()} (token ${token}) since ${since.toISOString()}`));
+      assert.match(ofLabelled, /^still waiting for "labelled" .* pid \d+ on .*, label "a\\x0ab\\u202e" \(token/);
+
+      await Promise.all(leases.map((lease) => lease.release()));
+      await holders.close();
+      await operator.query("TRUNCATE tenure_v1_holder");
+    });
+  });
+}
+
+for (const title of ["Redis", "a pool of one"]) {
+  const [store, count] = stores[title];
+
+  describe(`${title}, in detail`, () => {
+    test("identify: false turns it off, and identify() keeps its own record", limit, async (t) => {
+      const locks = new LockManager(store, strict);
+      const off = new LockManager(store, { ...strict, identify: false });
+      const leases = [
+        await locks.acquire("request", { identify: false }),
+        await locks.acquire("permit", { identify: false, limit: 1 }),
+        await off.acquire("manager"),
+        await new LockManager(identify(store, { label: "mine" }), strict).acquire("wrapped"),
+      ];
+      await afterEarlierRecords(store, timeOf(t));
+
+      assert.equal(await count(), 1);
+      assert.equal((await recorded(store, "wrapped")).label, "mine");
+      assert.throws(() => new LockManager(store, { identify: "no" }), /identify must be true or false/);
+      await Promise.all(leases.map((lease) => lease.release()));
+      await operator.query("TRUNCATE tenure_v1_holder");
+    });
+
+    test("it also ends with a leadership, a ticket and close", limit, async (t) => {
+      const pass = timeOf(t);
+      const locks = new LockManager(store, strict);
+      const lease = await locks.acquire("detached");
+      await locks.acquire("abandoned");
+      const election = new Election(store, "leader", strict);
+      await election.campaign("me", async () => {
+        await pass();
+        await until(async () => (await count()) === 3);
+      });
+
+      await detach(lease);
+      await Promise.all([locks.close(), election.close()]);
+      await until(async () => (await count()) === 0);
+    });
+
+    test("a lock endpoint shows none of it to a page", limit, async (t) => {
+      const locks = new LockManager(store, strict);
+      const lease = await locks.acquire("document");
+      await timeOf(t)();
+      await recorded(store, "document");
+
+      const endpoint = lockEndpoint(store, { authorize: () => "alice", onError: assert.fail });
+      const bodies = [];
+      const fetch = async (url, init) => {
+        const response = await endpoint(new Request(url, init));
+        bodies.push(await response.clone().text());
+        return response;
+      };
+      const page = http("http://127.0.0.1/locks", { fetch });
+      assert.equal(await new LockManager(page).acquire("document", { ifAvailable: true }), null);
+      assert.equal(await new Election(page, "document").leader(), null);
+      const list = editorList(page, ["document"]);
+      const unsubscribe = list.subscribe(() => {});
+      await until(() => list.getSnapshot().editors.document);
+      unsubscribe();
+
+      for (const body of bodies) assert.doesNotMatch(body, new RegExp(`host|pid|since|${hostname()}|\\b${pid}\\b`));
+      await lease.release();
+      await locks.close();
+    });
+  });
+}
+
+/** Returns a client that lists the statements which have been answered, and how many of them ran at once for records. */
+function watched(client) {
+  const seen = { statements: [], writes: 0, mostWrites: 0 };
+  async function query(text, values) {
+    const isWrite = text.includes("tenure_v1_holder");
+    if (isWrite) seen.mostWrites = Math.max(seen.mostWrites, ++seen.writes);
+    try {
+      return await client.query(text, values);
+    } finally {
+      if (isWrite) seen.writes--;
+      seen.statements.push(text);
+    }
+  }
+  return { store: postgres({ query }, quiet), seen };
+}
+
+/** Holds 2,000 leases through three renewals. `sent` returns how many requests the server has had. */
+async function holdMany(t, store, count, sent) {
+  const LEASES = 2_000;
+  const pass = timeOf(t);
+  const locks = new LockManager(store, strict);
+  await locks.request("first", () => {});
+  const before = await sent();
+  const leases = [];
+  for (let number = 0; number < LEASES; number++) leases.push(await locks.acquire(`many ${number}`));
+
+  for (const renewals of [1, 2, 3]) {
+    await pass();
+    await until(async () => (await sent()) - before >= (1 + renewals) * LEASES + MAX_RECORDS, 120);
+    await until(async () => (await count()) === MAX_RECORDS);
+  }
+
+  for (const lease of leases) assert.equal(await lease.release(), true);
+  await until(async () => (await count()) === 0);
+  // Without records, it takes an acquire, three renewals and a release for each.
+  const extra = (await sent()) - before - 5 * LEASES;
+  t.diagnostic(`${5 * LEASES} requests, and ${extra} for records`);
+  assert.ok(extra > MAX_RECORDS && extra <= 5 * MAX_RECORDS, `${extra} more requests`);
+}
+
+test("2,000 leases on Redis get 64 records, and leave none", limit, (t) => {
+  const sent = async () => Number(/cmdstat_evalsha:calls=(\d+)/.exec(await ioClient.info("commandstats"))[1]);
+  return holdMany(t, stores.Redis[0], inRedis, sent);
+});
+
+test("2,000 leases on PostgreSQL get 64 records, one at a time, and leave none", limit, async (t) => {
+  const { store, seen } = watched(operator);
+  await holdMany(t, store, inTable, () => seen.statements.length);
+  assert.equal(seen.mostWrites, 1);
+});
+
+test("leases that end together leave no record if the pool is ended next", limit, async (t) => {
+  const own = new pg.Pool({ connectionString: database.url, max: 1 });
+  const names = Array.from({ length: 20 }, (_, number) => `together ${number}`);
+  const leases = await new LockManager(postgres(own, quiet), strict).acquireAll(names);
+  await timeOf(t)();
+  await until(async () => (await inTable()) === names.length);
+
+  await leases.release();
+  await own.end();
+  assert.equal(await inTable(), 0);
+});
+
+test("a lease that was left out is recorded once there is room", limit, async (t) => {
+  const pass = timeOf(t);
+  const [store, count] = stores.Redis;
+  const locks = new LockManager(store, strict);
+  const others = await locks.acquireAll(Array.from({ length: MAX_RECORDS }, (_, number) => `other ${number}`));
+  await pass();
+  const late = await locks.acquire("late");
+  await pass();
+  await until(async () => (await count()) === MAX_RECORDS);
+  assert.equal((await status(store, "late")).holders[0].pid, undefined);
+
+  await others.release();
+  await until(async () => (await count()) === 0);
+  await pass();
+  await recorded(store, "late");
+
+  // Redis lets a record expire, so later renewals write it again.
+  await ioClient.del(await ioClient.keys("*__tenure:1:holder:*"));
+  await pass();
+  await recorded(store, "late");
+  await late.release();
+  await locks.close();
+});
+
+for (const title of ["a pool of one", "a single client", "postgres.js"]) {
+  test(`with ${title}, a locked table of holders delays no renewal, release or warning`, limit, async (t) => {
+    const pass = timeOf(t);
+    const [store] = stores[title];
+    const locks = new LockManager(store, strict);
+    const early = await locks.acquire("early");
+    await pass();
+    await recorded(store, "early");
+
+    const blocker = await operator.connect();
+    await blocker.query("BEGIN; LOCK tenure_v1_holder");
+    const kept = await locks.acquire("kept");
+    const warnings = [];
+    const waiter = new LockManager(store, { ttl: TTL / 2, onWarning: (text) => warnings.push(text), onError() {} });
+    const waiting = assert.rejects(waiter.acquire("kept"));
+    try {
+      for (let renewals = 0; renewals < 4; renewals++) await pass();
+      await until(() => warnings.length === 1);
+      assert.equal(await early.release(), true);
+      kept.check();
+    } finally {
+      await blocker.query("ROLLBACK");
+      blocker.release();
+    }
+
+    await waiter.close();
+    await waiting;
+    await pass();
+    await recorded(store, "kept");
+    await kept.release();
+    await locks.close();
+
+    // The lock's next record replaces the one that could not be deleted.
+    const next = new LockManager(store, strict);
+    await next.request("early", () => pass().then(() => recorded(store, "early")));
+    await next.close();
+    assert.equal(await inTable(), 0);
+  });
+}
+
+test("a missing table or permission costs only the record", limit, async (t) => {
+  const pass = timeOf(t);
+  const warn = t.mock.method(console, "warn");
+  await operator.query(`CREATE SCHEMA bare; CREATE USER limited PASSWORD 'limited';
+    GRANT SELECT, INSERT, UPDATE ON tenure_v1_lease TO limited`);
+  await ioClient.acl("SETUSER", "limited", "on", "nopass", "+@all", "&*", "~denied", "~__tenure:1:token");
+  const bare = new pg.Pool({ connectionString: database.url, options: "-c search_path=bare" });
+  const limited = new pg.Pool({ connectionString: database.url.replace("//postgres", "//limited:limited") });
+  t.after(() => Promise.all([bare.end(), limited.end()]));
+  await postgres(bare).init();
+  await bare.query("DROP TABLE tenure_v1_holder");
+
+  const denied = [
+    postgres(bare, quiet),
+    postgres(limited, quiet),
+    redis(server.url.replace("//", "//limited:x@"), quiet),
+  ];
+  const leases = await Promise.all(denied.map((store) => new LockManager(store, strict).acquire("denied")));
+  await pass();
+  await afterEarlierRecords(stores.Redis[0], pass);
+
+  assert.deepEqual([await inTable(), await inRedis(), warn.mock.callCount()], [0, 0, 0]);
+  assert.deepEqual(await Promise.all(leases.map((lease) => lease.release())), [true, true, true]);
+});
+
+for (const [place, global] of Object.entries({ "a page": "document", "a Worker": "WebSocketPair" })) {
+  test(`${place} records nothing, even if it has a process`, limit, async (t) => {
+    globalThis[global] = {};
+    const store = postgres(pool, quiet);
+    delete globalThis[global];
+
+    const lease = await new LockManager(store, strict).acquire("private");
+    await afterEarlierRecords(stores["a pool of one"][0], timeOf(t));
+    assert.equal(await inTable(), 0);
+    await lease.release();
+  });
+}
