@@ -6,7 +6,8 @@ use futures_util::future::join_all;
 use tenure_core::{Nonce, Token};
 use tenure_dialects::redis::admin;
 use tenure_store::{
-    Admin, AdminFuture, BreakOutcome, HolderInfo, LockName, LockStatus, Page, StoreError,
+    Admin, AdminFuture, BreakOutcome, DefaultRecords, HolderInfo, LockName, LockStatus, Page,
+    StoreError,
 };
 
 use crate::{client::Client, conversation::Route as _, queue, scan, server::Server};
@@ -39,6 +40,10 @@ impl Admin for Client {
             queue::hand_off(self, lock.as_bytes()).await;
             Ok(BreakOutcome::Freed { remaining: freed.remaining })
         })
+    }
+
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        Some(self)
     }
 }
 

@@ -52,7 +52,7 @@ impl<R: Route + Send + 'static> HolderRecords<R> {
         info: &HolderInfo,
     ) -> Result<(), StoreError> {
         let record = Arc::new(Record {
-            text: format!("{token} {}", info.encode()),
+            text: record_text(token, info),
             route: Arc::clone(&self.route),
             keys: self.keys.clone(),
             lock: lock.clone(),
@@ -115,6 +115,11 @@ impl<R: Route> Record<R> {
         let record = admin::record(self.lock.as_bytes(), nonce, self.text.as_bytes());
         run_within(&*self.route, &self.keys, record, timeouts::DEFAULT).await
     }
+}
+
+/// Returns what is stored for a holder.
+pub(crate) fn record_text(token: Token, info: &HolderInfo) -> String {
+    format!("{token} {}", info.encode())
 }
 
 /// Describes a key that Tenure did not write. A plain `SET NX` lock cannot be told from data.

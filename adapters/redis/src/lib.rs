@@ -6,6 +6,7 @@ mod batches;
 mod client;
 mod connection;
 mod conversation;
+mod default_records;
 mod failure;
 mod fallback;
 mod fence;

@@ -2,7 +2,7 @@ use std::{pin::Pin, time::Duration};
 
 use tenure_core::{Nonce, Token};
 
-use crate::{HolderInfo, LockName, LockStatus, StoreError};
+use crate::{DefaultRecords, HolderInfo, LockName, LockStatus, StoreError};
 
 /// What operators need from a store: who holds a lock, which locks are held, and a way to free one.
 ///
@@ -37,6 +37,12 @@ pub trait Admin: Send + Sync {
     /// This is an exception to the time guarantee: the holder relies on its lease until its next
     /// renewal fails. Fences still reject it once a later holder has installed its token.
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome>;
+
+    /// Returns where long leases record their holders by default, if they do so in this store.
+    #[doc(hidden)]
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        None
+    }
 }
 
 /// The future returned by the methods of [`Admin`].

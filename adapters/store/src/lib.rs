@@ -5,6 +5,7 @@ mod admin;
 mod admission;
 mod clock;
 mod credential_file;
+mod default_records;
 mod error;
 mod error_kind;
 mod fences;
@@ -33,6 +34,8 @@ pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
 pub use admission::Admission;
 pub use clock::{Clock, SystemClock};
 pub use credential_file::{CredentialFile, expand_home};
+#[doc(hidden)]
+pub use default_records::{DefaultRecords, HolderRecord, RecordedGrant};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
 pub use fences::{Admitting, FenceError, Fences, Holder, period_fence, until_committed};

@@ -9,12 +9,18 @@ use tracing::{
     subscriber::Interest,
 };
 
+/// The target of the event that ends a request.
+#[doc(hidden)]
+pub const REQUEST: &str = "tenure::request";
+
 /// An event, as text.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Record {
     /// The event's level.
     pub level: Level,
+    /// Its target, such as [`REQUEST`].
+    pub target: &'static str,
     /// Its message.
     pub message: String,
     /// The names and values of its other fields.
@@ -24,26 +30,36 @@ pub struct Record {
 /// Passes the events whose level is `wanted` to `sink`, which must not block. This sets the global
 /// subscriber, and does nothing if there is one.
 pub fn forward(wanted: fn(Level) -> bool, sink: fn(Record)) {
+    forward_by_target(move |level, _| wanted(level), sink);
+}
+
+/// Like [`forward`], but `wanted` also gets the event's target.
+#[doc(hidden)]
+pub fn forward_by_target(
+    wanted: impl Fn(Level, &str) -> bool + Send + Sync + 'static,
+    sink: fn(Record),
+) {
     drop(tracing::subscriber::set_global_default(Forward { wanted, sink }));
 }
 
-struct Forward {
-    wanted: fn(Level) -> bool,
+struct Forward<W> {
+    wanted: W,
     sink: fn(Record),
 }
 
-impl Subscriber for Forward {
+impl<W: Fn(Level, &str) -> bool + 'static> Subscriber for Forward<W> {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if is_ours(metadata) { Interest::sometimes() } else { Interest::never() }
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        is_ours(metadata) && (self.wanted)(*metadata.level())
+        is_ours(metadata) && (self.wanted)(*metadata.level(), metadata.target())
     }
 
     fn event(&self, event: &Event<'_>) {
         let level = *event.metadata().level();
-        let mut record = Record { level, message: String::new(), fields: Vec::new() };
+        let target = event.metadata().target();
+        let mut record = Record { level, target, message: String::new(), fields: Vec::new() };
         event.record(&mut Fields(&mut record));
         (self.sink)(record);
     }

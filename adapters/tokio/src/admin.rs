@@ -1,19 +1,19 @@
 //! Finding out who holds a lock, listing locks, freeing one, and repairing a period's record.
 //!
 //! What these functions return may be out of date when it arrives. It is for people and monitoring;
-//! never base a locking decision on it. A holder is named only if it opted in with
-//! `LockBuilder::identify`, as `tenure run` does.
+//! never base a locking decision on it. A holder is named if it uses
+//! [`identify`](crate::LockBuilder::identify), as `tenure run` does. On Redis and in PostgreSQL's lease
+//! table, up to 64 other leases of each process are named from their first renewal on.
 
 use std::sync::Arc;
 
-use tenure_core::{Failure, Role, Token};
+use tenure_core::Token;
 pub use tenure_store::BreakOutcome;
 use tenure_store::{
-    Admin, ConnectError, FenceError, Fences, LockName, LockStatus, Sharing, Store, StoreError,
-    period_fence,
+    Admin, ConnectError, FenceError, Fences, LockName, LockStatus, Store, StoreError, period_fence,
 };
 
-use crate::{arguments::check_name, client::Client, registry, sharing::derived_name};
+use crate::{arguments::check_name, client::Client, lock_status, registry};
 
 /// Like [`connect`](crate::connect), for a client that only calls this module's functions or
 /// observes an election.
@@ -39,40 +39,7 @@ pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
 ///
 /// The store does not answer, or refuses the request.
 pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
-    check_name(store, name)?;
-    let mut status = holders(store, name).await?;
-    let may_have_turnstile = if status.waiting_writer.is_some() {
-        // In a store with a queue, a writer takes the turnstile only to identify itself.
-        true
-    } else {
-        let (_, role) = Role::split(name.as_bytes());
-        store.guarantees().sharing == Sharing::Turnstile
-            && (status.shared || !status.is_held())
-            && !matches!(role, Role::Slot(_) | Role::Queue(_))
-    };
-
-    if may_have_turnstile {
-        match holders(store, &derived_name(name, Role::Turnstile)).await {
-            Ok(turnstile) => {
-                if let Some(mut writer) = turnstile.grants.into_iter().next() {
-                    writer.token = None;
-                    status.waiting_writer = Some(writer);
-                }
-            }
-            // The store accepts no such name, or the caller may read only the lock itself.
-            Err(error) if matches!(error.failure(), Failure::Refused { permanent: true, .. }) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(status)
-}
-
-/// Returns the holders of `name`, without looking at its turnstile.
-async fn holders(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
-    match store.admin() {
-        Some(admin) => admin.status(name).await,
-        None => Ok(LockStatus::new(name.clone(), store.inspect(name).await?)),
-    }
+    lock_status::status(store, name).await
 }
 
 /// Starts a listing of the held locks whose names start with `prefix`.

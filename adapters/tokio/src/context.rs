@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use tenure_core::{Instant, LeaseConfig, TimeLimit, Token, Wait};
-use tenure_store::{Clock, LockName, Store, StoreError, SystemClock};
+use tenure_core::{Instant, LeaseConfig, Nonce, PermitLease, TimeLimit, Token, Wait};
+use tenure_store::{Clock, LockName, RecordedGrant, Store, StoreError, SystemClock};
 
 /// What the store reported about a lock that has another holder.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,6 +21,9 @@ pub struct Contended {
     pub holder: Option<Token>,
     /// The time until the holder's lease expires unless it is renewed, if the store reports it.
     pub remaining: Option<Duration>,
+    /// In the error of a multi-lock, the position of the member that was held.
+    #[doc(hidden)]
+    pub member: usize,
 }
 
 impl fmt::Display for Contended {
@@ -63,6 +66,8 @@ pub(crate) struct Options {
     pub(crate) on_failure: Option<Arc<OnFailure>>,
     pub(crate) on_release_failure: Option<Arc<OnFailure>>,
     pub(crate) identity: Option<Identity>,
+    /// Whether a lease without an `identity` stays unrecorded after its first renewal too.
+    pub(crate) is_anonymous: bool,
     /// The name and token of the granted slot, if this is a permit whose slot and shared hold are
     /// one lease.
     pub(crate) slot: OnceLock<(LockName, Token)>,
@@ -132,6 +137,21 @@ impl LockContext {
 
     pub(crate) fn identity(&self) -> Option<&Identity> {
         self.options.as_ref()?.identity.as_ref()
+    }
+
+    /// Returns whether a lease records its holder once it has been renewed, if the store allows it.
+    pub(crate) fn records_by_default(&self) -> bool {
+        self.options.as_ref().is_none_or(|it| it.identity.is_none() && !it.is_anonymous)
+    }
+
+    /// Returns the grants of a lease: that of its slot if it is a permit, and that of the name.
+    pub(crate) fn grants(&self, nonce: Nonce, token: Token) -> Vec<RecordedGrant> {
+        let slot = self.slot().map(|(slot, token)| RecordedGrant {
+            lock: slot.clone(),
+            nonce: PermitLease::slot_nonce(nonce),
+            token: *token,
+        });
+        slot.into_iter().chain([RecordedGrant { lock: self.name.clone(), nonce, token }]).collect()
     }
 
     pub(crate) fn slot(&self) -> Option<&(LockName, Token)> {

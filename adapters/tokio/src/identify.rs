@@ -1,14 +1,14 @@
 //! Records who holds a lease, for operators.
 
-use std::{process, sync::Arc, time::SystemTime};
+use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use tenure_core::{Nonce, PermitLease, Token};
+use tenure_core::{Nonce, Token};
 use tenure_store::{HolderInfo, StoreError};
 use tokio::time::timeout;
 
 use crate::{
-    contention::Demand, context::LockContext, driver::LeaseView, process::thread, store_call,
+    contention::Demand, context::LockContext, driver::LeaseView, host, process::thread, store_call,
 };
 
 /// Records the holder of `lease`, if its lock asks for that. A failure is only logged.
@@ -24,13 +24,13 @@ pub(crate) async fn identify_ticket(lease: &LeaseView) {
 async fn record(lease: &LeaseView, detached: bool) {
     let context = lease.context();
     let Some(identity) = context.identity() else { return };
-    #[expect(clippy::disallowed_methods, reason = "the time is shown to people, and times nothing")]
-    let now = SystemTime::now();
-    let Some((nonce, token, since)) = lease.grant(now) else { return };
+    let Some((nonce, token, since)) = lease.grant(host::wall_clock()) else { return };
 
-    let pid = if detached { 0 } else { process::id() };
-    let mut info = HolderInfo::new(host_name(), pid, identity.label.clone(), since);
-    info.detached = detached;
+    let mut info = host::this_process(identity.label.clone(), since);
+    if detached {
+        info.pid = 0;
+        info.detached = true;
+    }
     let write = write_holder(Arc::clone(context), nonce, token, info);
 
     // Under overload, waiting for another round trip would waste the grant.
@@ -58,25 +58,11 @@ async fn write_holder(
 ) -> Result<(), StoreError> {
     let Some(admin) = lock.store.admin() else { return Ok(()) };
 
-    let slot = lock.slot().map(|(name, token)| (name, PermitLease::slot_nonce(nonce), *token));
-    let grants = slot.into_iter().chain([(&lock.name, nonce, token)]);
-    let writes = grants.map(|(name, nonce, token)| admin.record_holder(name, nonce, token, &info));
+    let grants = lock.grants(nonce, token);
+    let writes = grants.iter().map(|it| admin.record_holder(&it.lock, it.nonce, it.token, &info));
 
     match timeout(lock.config.attempt_timeout(), try_join_all(writes)).await {
         Ok(result) => result.map(drop),
         Err(_) => Err(store_call::timed_out()),
     }
-}
-
-#[cfg(unix)]
-fn host_name() -> String {
-    let mut name = [0_u8; HolderInfo::MAX_TEXT + 1];
-    // SAFETY: the buffer is valid for writes of its length. After a failure the name is empty.
-    unsafe { libc::gethostname(name.as_mut_ptr().cast(), name.len()) };
-    String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default()).into_owned()
-}
-
-#[cfg(not(unix))]
-fn host_name() -> String {
-    std::env::var("COMPUTERNAME").unwrap_or_default()
 }

@@ -15,6 +15,8 @@ use crate::{
     guard::Guard,
     identify::identify,
     local_queue::Acquire,
+    long_wait::{LongWait, Patience},
+    request_log::RequestLog,
     warnings,
 };
 
@@ -172,7 +174,28 @@ impl Lock {
         wait: Wait,
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
+        let request = RequestLog::begin(&self.context);
+        let patience = if value.is_some() { Patience::Unlimited } else { Patience::OneTtl };
+        let result = self.acquire_lease(wait, value, patience).await;
+
+        if let Some(request) = request {
+            request.decided(&result);
+            if let Ok(guard) = &result {
+                guard.view().report_to(&request);
+            }
+        }
+        result
+    }
+
+    /// Like [`acquire_while`](Self::acquire_while), for a caller that logs the request itself.
+    pub(crate) async fn acquire_lease(
+        &self,
+        wait: Wait,
+        value: Option<Arc<[u8]>>,
+        patience: Patience,
+    ) -> Result<Guard, AcquireError> {
         self.check_name()?;
+        let long_wait = LongWait::watch(&self.context, wait, patience);
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
         let (driver, token) = match value {
             Some(value) => {
@@ -189,6 +212,8 @@ impl Lock {
                     .await?
             }
         };
+
+        drop(long_wait);
 
         if self.context.identity().is_some() {
             Box::pin(identify(driver.view())).await;
@@ -390,7 +415,8 @@ impl LockBuilder {
     }
 
     /// Makes each holder record its host name, process ID, `label` and the time of its grant in the
-    /// store, where `tenure status` shows them. By default, nothing is recorded.
+    /// store, where `tenure status` shows them. By default, only
+    /// [some long leases](Self::anonymous) are recorded.
     ///
     /// It costs one more request after each grant, which is awaited for at most the
     /// [`attempt_timeout`](Self::attempt_timeout). If that request fails, or the store cannot keep
@@ -400,6 +426,18 @@ impl LockBuilder {
     pub fn identify(mut self, label: Option<&str>) -> Self {
         let label = label.map(str::to_owned);
         self.options.get_or_insert_default().identity = Some(Identity { label });
+        self
+    }
+
+    /// Records nothing about the holder in the store. It undoes [`identify`](Self::identify).
+    ///
+    /// By default, a lease on Redis or in PostgreSQL's lease table records its host name, process ID
+    /// and the time of its grant after its first renewal, in the background. A process does so for
+    /// at most 64 leases at a time.
+    pub fn anonymous(mut self) -> Self {
+        let options = self.options.get_or_insert_default();
+        options.identity = None;
+        options.is_anonymous = true;
         self
     }
 

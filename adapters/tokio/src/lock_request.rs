@@ -8,6 +8,7 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     lock::Lock,
+    long_wait::Patience,
     period::{Due, Job, Period, Skip, TurnError},
     sharing::{Member, MultiGuard, MultiLock},
 };
@@ -132,7 +133,12 @@ impl Request {
                 (Ok(None), Ok(())) => return Ok(Outcome::Granted(guard, Some(due))),
                 (Ok(None), Err(lost)) => Err(TurnError::Lost(lost)),
                 (Ok(Some(skip)), _) => Ok(Outcome::Skipped(skip)),
-                (Err(error), _) => Err(error),
+                (Err(error), _) => {
+                    for lease in &guard.view().0 {
+                        lease.fail_request();
+                    }
+                    Err(error)
+                }
             };
             due.decline(guard).await;
             outcome
@@ -150,7 +156,8 @@ impl Request {
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<(MultiGuard, Option<Due>), AcquireError>> + Send + use<> {
         let due = self.period.as_ref().map(|job| job.due(timeout));
-        let acquire = self.locks.begin(timeout);
+        let patience = if due.is_some() { Patience::Unlimited } else { Patience::OneTtl };
+        let acquire = self.locks.begin_with(timeout, patience);
         async move {
             let guard = acquire.await?;
             if due.is_some() {

@@ -186,14 +186,14 @@ impl Response {
     pub(crate) fn contended(&self) -> Option<Contended> {
         match *self {
             Self::Store(Answer { reply: Reply::Busy { retry_after, holder }, .. }) => {
-                Some(Contended { holder, remaining: retry_after })
+                Some(Contended { holder, remaining: retry_after, ..Contended::default() })
             }
             Self::Store(Answer {
                 reply: Reply::NotYet { .. } | Reply::Enqueued { retry_after: Some(_), .. },
                 ..
             }) => Some(Contended::default()),
             Self::Node(NodeReply::Busy { retry_after, .. }) => {
-                Some(Contended { holder: None, remaining: retry_after })
+                Some(Contended { remaining: retry_after, ..Contended::default() })
             }
             Self::Store(_) | Self::Node(_) | Self::Proclaimed => None,
         }

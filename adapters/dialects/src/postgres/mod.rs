@@ -72,6 +72,8 @@
 pub mod admin;
 pub mod advisory;
 pub mod batches;
+#[doc(hidden)]
+pub mod default_record;
 mod error_codes;
 pub mod fence;
 #[doc(hidden)]

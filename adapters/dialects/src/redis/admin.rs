@@ -15,6 +15,12 @@ use super::{Arg, Command, Script, layout::beside, queue};
 /// How often a holder must repeat [`record`].
 pub const REFRESH: Duration = Duration::from_secs(30);
 
+/// The script that stores many records at once, on a single server. Its keys are those of the
+/// records, and each has two arguments: the record, and the lease's TTL in milliseconds.
+#[doc(hidden)]
+pub const RECORD_MANY: &str = "for index, key in ipairs(KEYS) do \
+    redis.call('SET', key, ARGV[2 * index - 1], 'PX', string.format('%d', 2 * ARGV[2 * index] + 90000)) end";
+
 /// How many bytes of a key's value [`is_lock`] needs.
 pub const HEAD_LEN: usize = 64;
 
@@ -40,6 +46,13 @@ pub fn record<'a>(
 #[must_use]
 pub fn forget(lock: &[u8], nonce: Nonce) -> (Conversation<'_, Record>, Step<'_, bool>) {
     run(lock, "forget", [nonce.into(), "".into()], Record)
+}
+
+/// Returns the key of a record of `lock`, without the namespace's prefix and the nonce.
+#[doc(hidden)]
+#[must_use]
+pub fn records_of(lock: &[u8]) -> Arg<'static> {
+    beside(lock, "holder", ":")
 }
 
 /// Starts freeing the grant of `lock` that has `token`, which may be a reader's. The reply is `None` if
@@ -68,7 +81,7 @@ fn run<'a, A: Ask>(
     [named, text]: [Arg<'a>; 2],
     ask: A,
 ) -> (Conversation<'a, A>, Step<'a, A::Reply>) {
-    let args = [verb.into(), beside(lock, "holder", ":"), named, text];
+    let args = [verb.into(), records_of(lock), named, text];
     match lock_key(lock) {
         Ok(key) => Conversation::run(Command::run(Script::ADMIN, [key], args), ask),
         Err(error) => Conversation::finished(Err(error), ask),

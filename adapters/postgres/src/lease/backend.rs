@@ -17,8 +17,8 @@ use tenure_dialects::{
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
 use tenure_store::{
-    Answer, BreakOutcome, Call, LeaderRecord, LockName, PermitFuture, Permits, Profile, Renewals,
-    StoreError, Unanswered,
+    Answer, BreakOutcome, Call, DefaultRecords, LeaderRecord, LockName, PermitFuture, Permits,
+    Profile, Renewals, StoreError, Unanswered,
 };
 use tenure_support::{
     admission::{LeaseConnection as _, ROW_TIMEOUT, Scheduler},
@@ -63,6 +63,12 @@ impl Backend {
         let reply = connection.converse(operation).await;
         unanswered.over();
         reply
+    }
+
+    /// Sends a query that has no parameters, returns no rows and waits for no lock.
+    pub(super) async fn run_simple(&self, query: &str) -> Result<(), StoreError> {
+        let run = async { self.scheduler.connection().get(None).await?.run_simple(query).await };
+        timeouts::reply(self, run).await
     }
 
     fn connector(&self) -> &LeaseConnector {
@@ -190,6 +196,10 @@ impl LeaseBackend for Backend {
 
     async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {
         self.run(lease::inspect(lock.as_bytes())).await
+    }
+
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        Some(self)
     }
 
     fn renewals(self: &Arc<Self>) -> Option<Arc<dyn Renewals>> {

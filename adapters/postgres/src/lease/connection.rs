@@ -28,7 +28,7 @@ use super::{batches::execute_batch, listener::Listener, table_gate::TableGate, w
 use crate::{
     address::Address,
     backend_info::BackendInfo,
-    errors::not_connected,
+    errors::{not_connected, statement_failed},
     pinning::is_soon_pinned,
     self_check::{Checked, self_check},
     session::Session,
@@ -156,6 +156,12 @@ impl Connection {
         let uses = |table: Table| table.is_used_by(text);
         self.tables.pass(&self.session, uses).await?;
         self.session.all_rows(statement).await.inspect_err(|error| self.tables.failed(error, uses))
+    }
+
+    /// Sends a query that limits its own wait for a locked table.
+    pub(super) async fn run_simple(&self, query: &str) -> Result<(), StoreError> {
+        let result = self.session.run_simple(query).await;
+        result.map_err(|error| statement_failed(self.session.address(), &error))
     }
 
     pub(super) fn is_listening(&self) -> bool {

@@ -3,6 +3,7 @@
 mod backend;
 mod batches;
 mod connection;
+mod default_records;
 mod listener;
 mod store;
 mod table_gate;

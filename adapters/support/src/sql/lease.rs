@@ -10,9 +10,9 @@ use tenure_dialects::{
     sql::{Key, NAME_MAX},
 };
 use tenure_store::{
-    Admin, AdminFuture, Answer, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo,
-    Inspecting, Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits, Profile, Pruner,
-    Renewals, Sharing, Store, StoreError, TicketScope, Tickets,
+    Admin, AdminFuture, Answer, BreakOutcome, Call, DefaultRecords, Executing, Fences, Guarantees,
+    HolderInfo, Inspecting, Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits,
+    Profile, Pruner, Renewals, Sharing, Store, StoreError, TicketScope, Tickets,
 };
 
 use super::{
@@ -66,6 +66,12 @@ pub trait LeaseBackend: Tables {
         &self,
         lock: &LockName,
     ) -> impl Future<Output = Result<Observation, StoreError>> + Send;
+
+    /// Returns where long leases record their holders by default, if they do.
+    #[doc(hidden)]
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        None
+    }
 
     /// Returns the batch renewer, if there is one. It must be the same for every call.
     fn renewals(self: &Arc<Self>) -> Option<Arc<dyn Renewals>> {
@@ -258,6 +264,10 @@ impl<B: LeaseBackend> Admin for LeaseStore<B> {
             }
             admin::break_lock(self, backend, lock, token).await
         })
+    }
+
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        self.backend().default_records()
     }
 }
 

@@ -272,6 +272,11 @@ impl LockBuilder {
         Self(self.0.identify(label))
     }
 
+    /// [Records nothing](crate::LockBuilder::anonymous) about the holder.
+    pub fn anonymous(self) -> Self {
+        Self(self.0.anonymous())
+    }
+
     /// Validates the settings and creates the lock. Nothing is sent to the store.
     ///
     /// # Errors

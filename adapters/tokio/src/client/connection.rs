@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use tenure_store::{ConnectError, Guarantees, Profile, Store, StoreError, TicketScope};
+use tenure_store::{Admin, ConnectError, Guarantees, Profile, Store, StoreError, TicketScope};
 
 use super::link::{Link, Opener, View};
 use crate::{process::thread, store_call};
@@ -31,6 +31,7 @@ pub(super) struct Description {
     pub(super) has_renewals: bool,
     pub(super) has_pruner: bool,
     pub(super) has_admin: bool,
+    pub(super) has_default_records: bool,
     pub(super) has_permits: bool,
     pub(super) ticket_scope: Option<TicketScope>,
     /// The description of the store's shared view, if it has one.
@@ -109,6 +110,7 @@ impl Description {
             has_renewals: store.renewals().is_some(),
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
+            has_default_records: store.admin().and_then(Admin::default_records).is_some(),
             has_permits: store.permits().is_some(),
             ticket_scope: store.tickets().map(|tickets| tickets.ticket_scope().clone()),
             shared: None,

@@ -9,10 +9,10 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use tenure_core::{Leader, Nonce, PermitRequest, ReadToken, Token};
 use tenure_store::{
-    Admin, AdminFuture, Admitting, BreakOutcome, Call, Executing, Fences, Guarantees, HolderInfo,
-    Inspecting, LeaderFuture, Leaders, LockName, LockStatus, NodeCall, NodeFuture, Nodes, Page,
-    PermitFuture, Permits, Proclaiming, Profile, Pruner, Pruning, Renewal, Renewals, Renewing,
-    Store, StoreError,
+    Admin, AdminFuture, Admitting, BreakOutcome, Call, DefaultRecords, Executing, Fences,
+    Guarantees, HolderInfo, HolderRecord, Inspecting, LeaderFuture, Leaders, LockName, LockStatus,
+    NodeCall, NodeFuture, Nodes, Page, PermitFuture, Permits, Proclaiming, Profile, Pruner,
+    Pruning, RecordedGrant, Renewal, Renewals, Renewing, Store, StoreError,
 };
 
 use super::connection::Connection;
@@ -279,6 +279,26 @@ impl Admin for Connection {
         let lock = lock.clone();
         Box::pin(self.run(None, move |store| async move {
             supported(store.admin())?.break_lock(&lock, token).await
+        }))
+    }
+
+    fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        self.description.has_default_records.then_some(self as _)
+    }
+}
+
+impl DefaultRecords for Connection {
+    fn write<'a>(&'a self, records: &'a [HolderRecord]) -> AdminFuture<'a, Option<Duration>> {
+        let records = records.to_vec();
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin().and_then(Admin::default_records))?.write(&records).await
+        }))
+    }
+
+    fn erase<'a>(&'a self, grants: &'a [RecordedGrant]) -> AdminFuture<'a, ()> {
+        let grants = grants.to_vec();
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin().and_then(Admin::default_records))?.erase(&grants).await
         }))
     }
 }

@@ -18,7 +18,7 @@ mod view;
 mod waker;
 
 pub(crate) use self::{
-    closing::{DelayClose, end_leases_of_closed_stores},
+    closing::end_leases_of_closed_stores,
     group::GroupView,
     handle::{Driver, Purpose},
     stop_signal::JobPart,

@@ -17,6 +17,7 @@ use crate::{
     context::LockContext,
     engine::{Engine, Usage},
     error::AcquireError,
+    request_log::{Ending, RequestLog},
     sleep::capped,
     status::{Status, Stopping, TokenWentBack},
     store_call,
@@ -109,6 +110,16 @@ impl LeaseView {
     /// Keeps `value` until the lease is lost or its release has ended.
     pub(crate) fn keep_until_end(&self, value: Box<dyn Send>) {
         self.with_engine(|engine| engine.publisher().keep_until_end(value));
+    }
+
+    /// Tells `request` how the lease ends.
+    pub(crate) fn report_to(&self, request: &Arc<RequestLog>) {
+        self.with_engine(|engine| engine.publisher().report_to(request));
+    }
+
+    /// Makes the lease's request count as failed, although the lease was granted.
+    pub(crate) fn fail_request(&self) {
+        self.with_engine(|engine| engine.publisher().note_ending(Ending::Failed));
     }
 
     pub(crate) fn demand(&self) -> Demand {

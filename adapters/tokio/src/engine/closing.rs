@@ -50,5 +50,6 @@ impl Engine {
         self.phase = Phase::Closed;
         // The lease has ended and the machine is closed, so both flags are true.
         self.in_flight.drop_useless(true, true);
+        self.publisher.drop_record();
     }
 }

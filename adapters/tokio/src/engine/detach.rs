@@ -5,7 +5,7 @@ use std::task::Poll;
 use tenure_core::{DetachError, Detached};
 
 use super::{Engine, Phase};
-use crate::status::Status;
+use crate::{request_log::Ending, status::Status};
 
 impl Engine {
     /// Tries to detach the lease. A step must follow. If the result is pending, call this again
@@ -15,6 +15,7 @@ impl Engine {
         self.detaching = polled.is_pending();
         if let Poll::Ready(Ok(Detached { token, .. })) = polled {
             self.phase = self.phase.max(Phase::Ended);
+            self.publisher.note_ending(Ending::Detached);
             self.publisher.publish(Status::Released);
             tracing::debug!(lock = %self.context.name, %token, "lease detached");
         }

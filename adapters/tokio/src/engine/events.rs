@@ -3,7 +3,10 @@
 use tenure_core::{DenyReason, Event, LossReason};
 
 use super::{Engine, Phase, telemetry};
-use crate::status::{Status, TokenWentBack};
+use crate::{
+    request_log::Ending,
+    status::{Status, TokenWentBack},
+};
 
 impl Engine {
     /// Applies one event. It updates the state first and logs afterwards, because a tracing
@@ -20,6 +23,7 @@ impl Engine {
                     self.context.remember(token);
                 }
                 self.token = Some(token);
+                self.granted_at = self.context.now();
                 self.reserver = None;
                 self.publisher.publish(Status::Held { basis });
                 self.announce_grant(token);
@@ -38,6 +42,9 @@ impl Engine {
             Event::Lost { reason } => self.publisher.publish(Status::Lost { reason }),
             Event::Released { confirmed } => {
                 self.released = Some(confirmed);
+                if self.machine.release_found_gone() {
+                    self.publisher.note_ending(Ending::Lost);
+                }
                 self.publisher.publish(Status::Released);
 
                 // At the time limit, the loss has been recorded already.

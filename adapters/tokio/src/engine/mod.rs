@@ -15,6 +15,7 @@ mod progress;
 mod publisher;
 mod queries;
 mod queueing;
+mod record;
 mod refusals;
 mod step;
 mod telemetry;
@@ -32,6 +33,7 @@ use crate::{
     contention::{Demand, Epoch, Mode},
     context::LockContext,
     machine::{self, Machine},
+    request_log::Ending,
     status::Stopping,
 };
 
@@ -47,6 +49,8 @@ pub(crate) struct Engine {
     /// Set until the grant, if the wait respects and makes reservations (L20).
     reserver: Option<Reserver>,
     token: Option<Token>,
+    /// When the lease was granted, if it has a `token`.
+    granted_at: Instant,
     phase: Phase,
     /// Whether the store acknowledged the release, once that is known.
     released: Option<bool>,
@@ -165,6 +169,7 @@ impl Engine {
             history,
             reserver,
             token: None,
+            granted_at: now,
             phase: Phase::Active,
             released: None,
             alarm: Instant::NEVER,
@@ -182,6 +187,7 @@ impl Engine {
     pub(crate) fn give_up(&mut self) {
         self.machine.handle(self.context.now(), Input::Release);
         self.phase = self.phase.max(Phase::Ended);
+        self.publisher.note_ending(Ending::Released);
         self.publisher.end_work();
     }
 

@@ -51,7 +51,7 @@ impl Engine {
             // A probe beside this request may already have read the token.
             let outcomes = self.outcomes();
             let known = outcomes.obstacle(sent).and_then(Result::ok).unwrap_or_default();
-            let contended = Contended { holder: holder.or(known.holder), remaining: None };
+            let contended = Contended { holder: holder.or(known.holder), ..Contended::default() };
 
             outcomes.replied(&self.context, &request, sent, Some(contended));
             self.note_contention(&request, Some(contended));

@@ -6,7 +6,11 @@ use tenure_core::{Basis, JobInput, JobProgress};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::status::Status;
+use crate::{
+    default_record::DefaultRecord,
+    request_log::{Ending, RequestLog},
+    status::Status,
+};
 
 /// A lease's status, and the channels through which the application follows it.
 pub(crate) struct StatusPublisher {
@@ -27,6 +31,9 @@ struct Subscribers {
     changed: Option<Arc<Notify>>,
     /// A value that is dropped when the lease ends, such as a permit's place in its local queue.
     kept: Option<Box<dyn Send>>,
+    /// The request that the lease belongs to, until the lease is lost or its release has ended.
+    request: Option<Arc<RequestLog>>,
+    record: Option<Box<DefaultRecord>>,
 }
 
 impl StatusPublisher {
@@ -84,6 +91,35 @@ impl StatusPublisher {
         }
     }
 
+    /// Tells `request` how the lease, which has been granted, ends.
+    pub(crate) fn report_to(&mut self, request: &Arc<RequestLog>) {
+        if matches!(self.status, Status::Lost { .. } | Status::Released) {
+            request.end(Ending::Lost);
+        } else {
+            self.subscribers.get_or_insert_default().request = Some(Arc::clone(request));
+        }
+    }
+
+    pub(crate) fn note_ending(&self, ending: Ending) {
+        if let Some(Subscribers { request: Some(request), .. }) = self.subscribers.as_deref() {
+            request.end(ending);
+        }
+    }
+
+    pub(super) fn record(&self) -> Option<&DefaultRecord> {
+        self.subscribers.as_ref()?.record.as_deref()
+    }
+
+    pub(super) fn set_record(&mut self, record: Box<DefaultRecord>) {
+        self.subscribers.get_or_insert_default().record = Some(record);
+    }
+
+    pub(super) fn drop_record(&mut self) {
+        if let Some(subscribers) = &mut self.subscribers {
+            subscribers.record = None;
+        }
+    }
+
     pub(super) fn publish(&mut self, status: Status) {
         if matches!(self.status, Status::Lost { .. }) {
             return;
@@ -98,8 +134,12 @@ impl StatusPublisher {
         if has_ended || matches!(status, Status::Stopping { .. }) {
             self.end_work();
         }
+        if matches!(status, Status::Lost { .. }) {
+            self.note_ending(Ending::Lost);
+        }
         if has_ended && let Some(subscribers) = &mut self.subscribers {
             subscribers.kept = None;
+            subscribers.request = None;
         }
     }
 

@@ -64,6 +64,10 @@ impl Engine {
         self.share_admission();
         self.wake_detach();
         self.announce_end();
+        // The release has been started by now, so erasing the record does not get ahead of it.
+        if self.has_ended() {
+            self.publisher.drop_record();
+        }
         step
     }
 
@@ -203,6 +207,7 @@ impl Engine {
                     && let Some(new_deadline) = self.machine.deadline(now)
                     && new_deadline > old_deadline
                 {
+                    self.keep_record(now, &entry.request);
                     metrics::renewed(old_deadline.saturating_since(now));
                 }
                 if let Some(held) = self.machine.held(now) {

@@ -13,7 +13,10 @@ use super::{
     skip::Skip,
 };
 use crate::{
-    driver::DelayClose, engine::Usage, process::thread, sharing::MultiGuard, status::Released,
+    engine::Usage,
+    process::{delay_close::DelayClose, thread},
+    sharing::MultiGuard,
+    status::Released,
 };
 
 const SECONDS_PER_YEAR: u64 = 365 * 86_400;

@@ -1,5 +1,6 @@
 //! What Tenure has once per process: its thread, and what happens at `fork`, a signal and exit.
 
+pub(crate) mod delay_close;
 pub(crate) mod exit;
 pub(crate) mod fork;
 #[cfg(target_os = "linux")]

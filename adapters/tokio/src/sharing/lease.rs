@@ -6,6 +6,7 @@ use tenure_core::{LeaseConfig, LeaseConfigBuilder, Role, Token, Wait, Waiting};
 use tenure_store::{Inspection, LockName, Profile, Store, StoreError};
 use tracing::Instrument as _;
 
+pub(super) use crate::lock_status::derived_name;
 use crate::{
     contention::Mode,
     context::{Contended, LockContext, Options},
@@ -75,16 +76,11 @@ pub(super) async fn is_taken(store: &dyn Store, name: &LockName) -> Result<bool,
     Ok(store.inspect(name).await? != Inspection::Free)
 }
 
-/// Returns the name of the lock that has this `role` for `name`.
-pub(crate) fn derived_name(name: &LockName, role: Role) -> LockName {
-    LockName::new([name.as_bytes(), role.to_string().as_bytes()].concat())
-        .unwrap_or_else(|_| unreachable!("a name is not empty"))
-}
-
-/// Returns a lock that only orders the waiters of `lock`. It has a short TTL and no time limit.
+/// Returns a lock that only orders the waiters of `lock`. It has a short TTL, no time limit and
+/// no default record.
 pub(super) fn for_ordering(lock: &LockContext, role: Role, options: Options) -> LockContext {
     let name = derived_name(&lock.name, role);
-    let options = Options { time_limit: None, ..options };
+    let options = Options { time_limit: None, is_anonymous: true, ..options };
     let mut ordering = lock.derive(Arc::clone(&lock.store), name, options);
     let (shortest_ttl, _) = lock.store.profile().terms;
     ordering.config = lock.config.for_waiter(shortest_ttl);

@@ -112,6 +112,10 @@ impl Member {
         matches!(*self.steps, [Step::Exclusive(_) | Step::Writer { .. }])
     }
 
+    pub(super) fn is_permit(&self) -> bool {
+        matches!(self.steps.first(), Some(Step::Slot(_)))
+    }
+
     /// Returns whether it is one ordinary lease, whose driver does all the waiting.
     pub(super) fn is_plain(&self) -> bool {
         matches!(*self.steps, [Step::Exclusive(_)])

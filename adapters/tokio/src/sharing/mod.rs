@@ -19,7 +19,6 @@ mod slots;
 mod whole_permit;
 mod writer;
 
-pub(crate) use self::lease::derived_name;
 pub use self::{
     holding::Holding,
     member::Member,

@@ -11,7 +11,9 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
+    long_wait::{LongWait, Patience},
     process::thread,
+    request_log::RequestLog,
 };
 
 /// Several locks that are acquired together: all of them, or none.
@@ -84,42 +86,73 @@ impl MultiLock {
         &self,
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
+        self.begin_with(timeout, Patience::OneTtl)
+    }
+
+    /// Like [`begin`](Self::begin), for a caller that may wait by design.
+    pub(crate) fn begin_with(
+        &self,
+        timeout: Option<Duration>,
+        patience: Patience,
+    ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
         let once = timeout == Some(Duration::ZERO);
         let wait = |member: &Member| if once { Wait::Once } else { member.lock().wait(timeout) };
         let waits: Vec<_> = self.members.iter().map(wait).collect();
-        let background = self.members.iter().all(|member| member.lock().context().background);
+        let request = RequestLog::begin(self.members[0].lock().context());
         let locks = self.clone();
 
         async move {
-            // A plain lock needs no task of its own.
-            if let [member] = &*locks.members
-                && member.is_plain()
-            {
-                return member.lock().acquire_while(waits[0], None).await.map(MultiGuard::from);
+            let result = locks.acquire_members(waits, patience).await;
+            if let Some(request) = request {
+                request.decided(&result);
+                for lease in result.iter().flat_map(|guard| &guard.view().0) {
+                    lease.report_to(&request);
+                }
             }
-
-            for member in locks.members.iter() {
-                member.lock().check_name()?;
-            }
-
-            let acquire = Box::pin(locks.acquire_all(waits));
-            if !background {
-                return acquire.await;
-            }
-            // On Tenure's thread the acquire has timers, and it does not sit on some members just
-            // because its caller is too busy to poll it.
-            thread::run_with_leases(acquire).await.map_err(AcquireError::Failed)?
+            result
         }
     }
 
+    async fn acquire_members(
+        self,
+        waits: Vec<Wait>,
+        patience: Patience,
+    ) -> Result<MultiGuard, AcquireError> {
+        // A plain lock needs no task of its own.
+        if let [member] = &*self.members
+            && member.is_plain()
+        {
+            let guard = member.lock().acquire_lease(waits[0], None, patience).await;
+            return guard.map(MultiGuard::from);
+        }
+
+        for member in self.members.iter() {
+            member.lock().check_name()?;
+        }
+
+        let background = self.members.iter().all(|member| member.lock().context().background);
+        let acquire = Box::pin(self.acquire_all(waits, patience));
+        if !background {
+            return acquire.await;
+        }
+        // On Tenure's thread the acquire has timers, and it does not sit on some members just
+        // because its caller is too busy to poll it.
+        thread::run_with_leases(acquire).await.map_err(AcquireError::Failed)?
+    }
+
     /// Acquires every member, and starts again if one is lost during the wait for a later one.
-    async fn acquire_all(self, waits: Vec<Wait>) -> Result<MultiGuard, AcquireError> {
+    async fn acquire_all(
+        self,
+        waits: Vec<Wait>,
+        patience: Patience,
+    ) -> Result<MultiGuard, AcquireError> {
         let first = self.members[0].lock().context();
+        let long_wait = LongWait::watch(first, waits[0], patience);
         loop {
             let last_try = lease::time_left(first, waits[0]) == Some(Duration::ZERO);
             let names = self.members.iter().map(|member| member.name().clone());
             let mut guard = MultiGuard::empty(names, Arc::clone(&self.order));
-            let complete = self.fill(&mut guard, &waits).await;
+            let complete = self.fill(&mut guard, &waits, long_wait.as_ref()).await;
             if matches!(complete, Ok(true)) {
                 return Ok(guard);
             }
@@ -137,7 +170,12 @@ impl MultiLock {
     }
 
     /// Acquires the leases in order. Returns `false` if one that is held ends before the last.
-    async fn fill(&self, guard: &mut MultiGuard, waits: &[Wait]) -> Result<bool, AcquireError> {
+    async fn fill(
+        &self,
+        guard: &mut MultiGuard,
+        waits: &[Wait],
+        long_wait: Option<&LongWait>,
+    ) -> Result<bool, AcquireError> {
         let time_left = || lease::time_left(self.members[0].lock().context(), waits[0]);
         let half_timeout = time_left().map(|left| left / 2);
         let mut obstacles = Vec::new();
@@ -146,6 +184,9 @@ impl MultiLock {
 
         for &position in self.order.iter() {
             let member = &self.members[position];
+            if let Some(long_wait) = long_wait {
+                long_wait.waits_for(member.lock().context(), member.is_permit());
+            }
 
             // Waiting for one lease can leave too little time to ask for the next. If that wait
             // took half of the timeout, the error reports what delayed it.
@@ -175,7 +216,8 @@ impl MultiLock {
                     part = step.acquire(waits[position], needs_more) => part,
                     Some(_) = stops.next() => return Ok(false),
                 };
-                let part = part.map_err(|error| correct(error, latest_obstacle(&obstacles)))?;
+                let part = part.map_err(|error| correct(error, latest_obstacle(&obstacles)));
+                let part = part.map_err(|error| of_member(error, position))?;
                 let lease = guard.add(position, part).clone();
                 stops.push(async move { lease.wait_stopping().await });
             }
@@ -201,6 +243,14 @@ impl From<Member> for MultiLock {
     fn from(member: Member) -> Self {
         Self { members: Arc::new([member]), order: Arc::new([0]) }
     }
+}
+
+/// Adds to a busy error that it is about the member at `position`.
+fn of_member(mut error: AcquireError, position: usize) -> AcquireError {
+    if let AcquireError::Busy(contended) = &mut error {
+        contended.member = position;
+    }
+    error
 }
 
 /// Returns what was in the way of the latest of these waits that met an obstacle.

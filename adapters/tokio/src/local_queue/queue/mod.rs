@@ -327,7 +327,7 @@ impl LocalQueue {
         self.pause.follows_holder = true;
         self.last_tries.held_locally();
 
-        self.outcomes.held(Contended { holder: Some(token), remaining: None });
+        self.outcomes.held(Contended { holder: Some(token), ..Contended::default() });
         if let Some(Ok(holder)) = self.outcomes.obstacle(Epoch::default()) {
             self.waiters.notify_all(Ok(holder));
         }

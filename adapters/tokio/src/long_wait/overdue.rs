@@ -1,0 +1,77 @@
+//! Decides whether an overdue wait is logged: once for a lock's crowd, and within the allowance.
+
+use std::{
+    mem,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use tenure_core::Access;
+use tenure_store::{Clock as _, SystemClock};
+use tenure_support::locked;
+use tokio::{spawn, time::sleep};
+
+use super::{
+    allowance::{Allowance, Verdict, WINDOW},
+    warning,
+};
+use crate::{
+    contention::{Key, Registered, Registry},
+    context::LockContext,
+    process::fork::PerProcess,
+};
+
+/// The locks that have overdue waiters, each with whether one of those has been counted.
+static CROWDS: Registry<AtomicBool> = Registry::new();
+static ALLOWANCE: PerProcess<Mutex<Allowance>> = PerProcess::new();
+
+/// One request that waits.
+pub(super) struct Waiter {
+    state: Mutex<State>,
+}
+
+struct State {
+    lock: Arc<LockContext>,
+    is_permit: bool,
+    /// Keeps the lock's other waiters silent, once this one is overdue.
+    crowd: Option<Arc<Registered<AtomicBool>>>,
+}
+
+impl Waiter {
+    pub(super) fn new(lock: &Arc<LockContext>) -> Self {
+        let state = State { lock: Arc::clone(lock), is_permit: false, crowd: None };
+        Self { state: Mutex::new(state) }
+    }
+
+    pub(super) fn waits_for(&self, lock: &Arc<LockContext>, is_permit: bool) {
+        let mut state = locked(&self.state);
+        state.lock = Arc::clone(lock);
+        state.is_permit = is_permit;
+    }
+
+    /// Starts the warning, unless it is left out. It must be called within a runtime.
+    pub(super) fn become_overdue(&self) {
+        let mut state = locked(&self.state);
+        let crowd = CROWDS.open(Key::new(&state.lock, Access::Exclusive), AtomicBool::default);
+        let is_first = !crowd.swap(true, Ordering::Relaxed);
+        state.crowd = Some(crowd);
+        if !is_first {
+            return;
+        }
+
+        let verdict = locked(ALLOWANCE.get()).ask(SystemClock::default().now());
+        match verdict {
+            Verdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.is_permit))),
+            Verdict::FirstLeftOut => drop(spawn(report_left_out())),
+            Verdict::LeftOut => {}
+        }
+    }
+}
+
+async fn report_left_out() {
+    sleep(WINDOW).await;
+    let count = mem::take(&mut locked(ALLOWANCE.get()).left_out);
+    warning::log_left_out(count);
+}
