@@ -43,7 +43,7 @@ export class Acquirer {
       requests: new Set(),
       tokens: new TokenHistory(),
       errors: new ErrorReporter(),
-      nesting: new NestingCheck(warn),
+      nesting: new NestingCheck(store, warn),
     };
   }
 

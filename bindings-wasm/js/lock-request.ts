@@ -165,7 +165,7 @@ export class LockRequest implements Listener, Part {
 
     workingStores.add(this.#driver.store);
     const holder = reply.kind === "busy" && "holder" in reply ? reply.holder : undefined;
-    if (role.takesTurns) noteHolder(this.#plan.name, holder);
+    if (role.takesTurns) noteHolder(shared.store, this.#plan.name, holder);
     if (reply.kind === "enqueued") {
       this.#listener.enqueued();
       role.mustWait?.();

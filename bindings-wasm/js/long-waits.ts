@@ -21,60 +21,79 @@ export interface Wait {
 const MAX_WARNINGS = 10;
 const WINDOW: Micros = 60_000_000;
 
-/** The latest warnings, oldest first. */
-const warnings: { name: string; at: Instant }[] = [];
+interface Warning {
+  readonly name: string;
+  readonly at: Instant;
+  /** Whether any of the waiters that it is about still waits. */
+  isCurrent: boolean;
+}
 
-/** It is empty in a Worker, where a timer ends with its HTTP request, so that each wait is a crowd of its own. */
-const crowds = new Map<string, Crowd>();
+/** The latest warnings, oldest first. */
+const warnings: Warning[] = [];
+
+/** The crowds of each store. They must not keep it alive, because a runtime may cancel a wait without notice. */
+const crowdsByStore = new WeakMap<object, Map<string, Crowd>>();
 
 /** Watches a wait until the returned function is called. */
-export function watchWait(name: string, wait: Wait): () => void {
-  const crowd = crowds.get(name) ?? new Crowd(name);
+export function watchWait(store: object, name: string, wait: Wait): () => void {
+  let crowds = crowdsByStore.get(store);
+  if (!crowds) {
+    crowds = new Map();
+    // In a Worker, a timer ends with its HTTP request, so each wait is a crowd of its own.
+    if (!IN_WORKER) crowdsByStore.set(store, crowds);
+  }
+
+  const crowd = crowds.get(name) ?? new Crowd(crowds, name);
   crowd.add(wait);
   return () => crowd.delete(wait);
 }
 
 /** Notes the holder that the store has named in its latest reply to a waiter. */
-export function noteHolder(name: string, token: Token | undefined): void {
-  const crowd = crowds.get(name);
+export function noteHolder(store: object, name: string, token: Token | undefined): void {
+  const crowd = crowdsByStore.get(store)?.get(name);
   if (crowd) crowd.holder = token;
 }
 
-/** Counts a warning about the waiters for `name`, who then get no other. */
-export function noteWarning(name: string): void {
-  crowds.get(name)?.silence();
-  if (warnings.push({ name, at: clock.now() }) > MAX_WARNINGS) warnings.shift();
+/** Counts another warning about the waiters for `name`, who then get none for their long wait. */
+export function noteWarning(store: object, name: string): void {
+  const warning = countWarning(name);
+  crowdsByStore.get(store)?.get(name)?.silence(warning);
 }
 
-/** The waits for one name, with one timer for all. */
+/** The waits for one name in one store, with one timer for all. */
 class Crowd {
   holder: Token | undefined;
+  readonly #crowds: Map<string, Crowd>;
   readonly #name: string;
   readonly #waits = new Set<Wait>();
   readonly #alarm = new Alarm(() => this.#ring());
   /** No warning is due before this. It saves searching a long queue each time that the alarm rings early. */
   #due: Instant = Infinity;
-  #hasWarned = false;
+  #warning: Warning | undefined;
 
-  constructor(name: string) {
+  /** The crowd is in `crowds` until it is empty. */
+  constructor(crowds: Map<string, Crowd>, name: string) {
+    this.#crowds = crowds;
     this.#name = name;
     this.#alarm.unref();
-    if (!IN_WORKER) crowds.set(name, this);
+    crowds.set(name, this);
   }
 
   add(wait: Wait): void {
     this.#waits.add(wait);
-    if (!this.#hasWarned) this.#sleep(Math.min(this.#due, wait.since + wait.ttl));
+    if (!this.#warning) this.#sleep(Math.min(this.#due, wait.since + wait.ttl));
   }
 
   delete(wait: Wait): void {
     if (!this.#waits.delete(wait) || this.#waits.size > 0) return;
     this.#alarm.clear();
-    crowds.delete(this.#name);
+    this.#crowds.delete(this.#name);
+    if (this.#warning) this.#warning.isCurrent = false;
   }
 
-  silence(): void {
-    this.#hasWarned = true;
+  silence(warning: Warning): void {
+    if (this.#warning) this.#warning.isCurrent = false;
+    this.#warning = warning;
     this.#alarm.clear();
   }
 
@@ -87,14 +106,16 @@ class Crowd {
     const now = clock.now();
     if (now < this.#due) return this.#sleep(this.#due);
 
+    // Managers that have each opened the same URL have stores of their own.
+    const earlier = warnings.find(({ name, at, isCurrent }) => name === this.#name && isCurrent && now < at + WINDOW);
+    if (earlier) return this.silence({ ...earlier });
+
     const first = [...this.#waits].reduce((one, other) => (dueOf(other) < dueOf(one) ? other : one));
     const hasRoomAt = warnings.length < MAX_WARNINGS ? 0 : warnings[0]!.at + WINDOW;
     const due = Math.max(dueOf(first), hasRoomAt);
     if (now < due) return this.#sleep(due);
 
-    const isRepeat = IN_WORKER && warnings.some(({ name, at }) => name === this.#name && now < at + WINDOW);
-    if (isRepeat) return;
-    noteWarning(this.#name);
+    this.silence(countWarning(this.#name));
     void this.#warn(first, now - first.since);
   }
 
@@ -104,6 +125,13 @@ class Crowd {
     const seconds = Math.round(waited / 100_000) / 10;
     wait.warn(`still waiting for "${printable(this.#name)}" after ${seconds} s: ${known}`);
   }
+}
+
+function countWarning(name: string): Warning {
+  const warning = { name, at: clock.now(), isCurrent: true };
+  warnings.push(warning);
+  if (warnings.length > MAX_WARNINGS) warnings.shift();
+  return warning;
 }
 
 /** The warning of a nested request comes with a renewal, so it is given half a TTL more. */

@@ -20,11 +20,13 @@ interface Waits {
 
 /** The waits of one manager. It needs no timer, because a holder that blocks them keeps renewing. */
 export class NestingCheck {
+  readonly #store: object;
   readonly #warn: Warn;
   readonly #waits = new Map<string, Waits>();
   readonly #reported = new Set<string>();
 
-  constructor(warn: Warn) {
+  constructor(store: object, warn: Warn) {
+    this.#store = store;
     this.#warn = warn;
   }
 
@@ -63,7 +65,7 @@ export class NestingCheck {
     if (clock.now() - blockedSince < ttl) return;
 
     this.#reported.add(name);
-    noteWarning(name);
+    noteWarning(this.#store, name);
     try {
       this.#warn(
         `a request for "${printable(name)}" has waited for a whole TTL behind a lease of its own manager; a likely ` +

@@ -116,6 +116,13 @@ test("10,000 waiters for one lock get one warning, and a later crowd gets its ow
     }
   }));
 
+test("managers that have each opened the same store are one crowd", () =>
+  withWarnings(async ({ store, options, manager, warnings }) => {
+    const holding = manager().request("job", () => sleep(3 * MINUTE));
+    await Promise.all([holding, ...[1, 2, 3].map(() => new LockManager({ ...store }, options).request("job", noWork))]);
+    assert.equal(warnings.length, 1);
+  }));
+
 test("a lock that was left out gets its warning in a later minute", () =>
   withWarnings(async ({ manager, warnings }) => {
     const names = Array.from({ length: 25 }, (_, number) => `job ${number}`);

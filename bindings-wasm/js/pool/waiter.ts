@@ -129,7 +129,8 @@ export abstract class Waiter<Grant = unknown> implements Part {
   #watch(name: string, heldName: string): void {
     const { shared, ttl } = this.settings;
     const since = this.options.owner.waitsSince;
-    if (since !== undefined) this.#unwatch = watchWait(name, new CallersWait(shared, name, heldName, since, ttl));
+    if (since === undefined) return;
+    this.#unwatch = watchWait(shared.store, name, new CallersWait(shared, name, heldName, since, ttl));
   }
 
   #abort(signal: AbortSignal): void {
