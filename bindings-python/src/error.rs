@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
-use pyo3::prelude::*;
+use pyo3::{prelude::*, types::PyBytes};
 use tenure::{
-    AcquireError, ConnectError, EmptyName, ErrorKind, FenceError, LockError, Skip, StoreError,
-    TurnError,
+    AcquireError, ConnectError, EmptyName, ErrorKind, FenceError, LockError, LockName, Skip,
+    StoreError, Token, TurnError,
 };
 
 use crate::convert::unix_seconds;
@@ -20,15 +20,49 @@ pub(crate) struct Error {
     code: Option<String>,
     /// For a job that is not due: the record in Unix seconds, and whether it is unexpected.
     skip: Option<(f64, bool)>,
+    held: Option<Box<Held>>,
+}
+
+/// The lock that was busy, and its holder's token.
+#[derive(Clone)]
+struct Held {
+    name: LockName,
+    token: Option<u64>,
 }
 
 impl Error {
     pub(crate) fn new(kind: ErrorKind, message: impl Display) -> Self {
-        Self { kind: kind.as_str(), message: message.to_string(), code: None, skip: None }
+        Self {
+            kind: kind.as_str(),
+            message: message.to_string(),
+            code: None,
+            skip: None,
+            held: None,
+        }
     }
 
     pub(crate) fn closed() -> Self {
         Self::new(ErrorKind::Closed, "the store is closed: connect again")
+    }
+
+    /// Converts the error of an acquire of the locks `names`.
+    pub(crate) fn of_acquire(error: AcquireError, names: &[LockName]) -> Self {
+        let held = if let AcquireError::Busy(contended) = &error {
+            let token = contended.holder.map(Token::get);
+            names.get(contended.member).map(|name| Box::new(Held { name: name.clone(), token }))
+        } else {
+            None
+        };
+        Self { held, ..error.into() }
+    }
+
+    /// Like [`of_acquire`](Self::of_acquire), for a request that may have a period.
+    pub(crate) fn of_request(error: TurnError, names: &[LockName]) -> Self {
+        if let TurnError::Acquire(error) = error {
+            Self::of_acquire(error, names)
+        } else {
+            error.into()
+        }
     }
 
     /// Names the lock in the message.
@@ -38,12 +72,16 @@ impl Error {
 }
 
 impl From<Error> for PyErr {
-    fn from(Error { kind, message, code, skip }: Error) -> Self {
+    fn from(Error { kind, message, code, skip, held }: Error) -> Self {
         Python::attach(|py| {
             let errors = py.import("tenure._errors");
-            let error = errors.and_then(|errors| match skip {
-                None => errors.call_method1("store_error", (kind, message, code)),
-                Some((until, unexpected)) => {
+            let error = errors.and_then(|errors| match (skip, held) {
+                (None, None) => errors.call_method1("store_error", (kind, message, code)),
+                (None, Some(held)) => {
+                    let name = PyBytes::new(py, held.name.as_bytes());
+                    errors.call_method1("busy", (message, name, held.token))
+                }
+                (Some((until, unexpected)), _) => {
                     errors.call_method1("already_done", (message, until, unexpected))
                 }
             });

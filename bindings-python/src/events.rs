@@ -21,13 +21,15 @@ const CAPACITY: usize = 10_000;
 /// The queue of this process. A forked child replaces it without taking its mutex.
 static CURRENT: AtomicPtr<Queue> = AtomicPtr::new(ptr::null_mut());
 static DEBUG: AtomicBool = AtomicBool::new(false);
+static REQUESTS: AtomicBool = AtomicBool::new(false);
 
-/// A level of `logging`, the message, and the other fields.
-type Record = (u8, String, Vec<(&'static str, String)>);
+/// A level of `logging`, the message, the other fields, and whether the event ends a request.
+type Record = (u8, String, Vec<(&'static str, String)>, bool);
 
 #[pyfunction]
-pub(crate) fn log_debug_events(enabled: bool) {
-    DEBUG.store(enabled, Ordering::Relaxed);
+pub(crate) fn log_debug_events(details: bool, requests: bool) {
+    DEBUG.store(details, Ordering::Relaxed);
+    REQUESTS.store(requests, Ordering::Relaxed);
 }
 
 /// The events of one process. Its memory is never freed.
@@ -52,7 +54,7 @@ impl EventQueue {
     fn subscribe(&self) {
         if CURRENT.swap(ptr::from_ref(self.0).cast_mut(), Ordering::AcqRel).is_null() {
             // Nothing else in this library sets a subscriber.
-            events::forward(is_wanted, enqueue);
+            events::forward_by_target(is_wanted, enqueue);
         }
     }
 
@@ -69,13 +71,16 @@ impl EventQueue {
         let (mut records, dropped) = mem::take(&mut *locked(&self.0.records));
         if dropped > 0 {
             let message = format!("{dropped} events were dropped, because logging was too slow");
-            records.push((python_level(Level::WARN), message, Vec::new()));
+            records.push((python_level(Level::WARN), message, Vec::new(), false));
         }
         records
     }
 }
 
-fn is_wanted(level: Level) -> bool {
+fn is_wanted(level: Level, target: &str) -> bool {
+    if target == events::REQUEST {
+        return REQUESTS.load(Ordering::Relaxed);
+    }
     level <= Level::INFO || DEBUG.load(Ordering::Relaxed)
 }
 
@@ -84,7 +89,8 @@ fn enqueue(event: events::Record) {
     let Some(queue) = (unsafe { CURRENT.load(Ordering::Acquire).as_ref() }) else { return };
     let (records, dropped) = &mut *locked(&queue.records);
     if records.len() < CAPACITY {
-        records.push((python_level(event.level), event.message, event.fields));
+        let ends_request = event.target == events::REQUEST;
+        records.push((python_level(event.level), event.message, event.fields, ends_request));
     } else {
         *dropped += 1;
     }

@@ -1,9 +1,9 @@
 //! The Python class for anything that can be acquired: locks, permits and an election's leadership.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use pyo3::prelude::*;
-use tenure::{Election, Outcome, Request};
+use tenure::{Election, LockName, Outcome, Request};
 
 use crate::{
     convert::duration,
@@ -23,6 +23,7 @@ pub(crate) struct Lock {
     target: Target,
     /// The names, escaped for messages.
     name: String,
+    members: Arc<[LockName]>,
     #[pyo3(get)]
     ttl: f64,
     attempt_timeout: f64,
@@ -42,6 +43,7 @@ impl Lock {
         Self {
             // `Error::about` adds the outer quotes.
             name: names.join("', '"),
+            members: locks.iter().map(|lock| lock.name().clone()).collect(),
             ttl: config.map_or(0.0, |config| config.term().as_secs_f64()),
             attempt_timeout: config.map_or(0.0, |config| config.attempt_timeout().as_secs_f64()),
             records_success: false,
@@ -55,12 +57,16 @@ impl Lock {
     fn acquire(&self, timeout: Option<f64>) -> Operation {
         let timeout = timeout.map(duration);
         let name = self.name.clone();
+        let members = Arc::clone(&self.members);
         let Self { ttl, attempt_timeout, .. } = *self;
         match &self.target {
             Target::Locks(request) => {
                 let acquire = request.acquire(timeout);
                 Operation::new(async move {
-                    match acquire.await.map_err(|error| Error::from(error).about(&name))? {
+                    match acquire
+                        .await
+                        .map_err(|error| Error::of_request(error, &members).about(&name))?
+                    {
                         Outcome::Granted(guard, due) => {
                             let grant = Grant::Locks(guard, due.map(Box::new));
                             Ok(Lease::new(grant, ttl, attempt_timeout))
@@ -74,7 +80,9 @@ impl Lock {
                 let value = value.clone();
                 Operation::new(async move {
                     let won = election.campaign_timeout(&value, timeout.unwrap_or(Duration::MAX));
-                    let leader = won.await.map_err(|error| Error::from(error).about(&name))?;
+                    let leader = won
+                        .await
+                        .map_err(|error| Error::of_acquire(error, &members).about(&name))?;
                     Ok(Lease::new(Grant::Leader(leader), ttl, attempt_timeout))
                 })
             }

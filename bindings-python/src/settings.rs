@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pyo3::prelude::*;
-use tenure::{Client, LockBuilder};
+use tenure::{Client, Drift, LockBuilder};
 
 use crate::{
     convert::{duration, system_time},
@@ -16,8 +16,9 @@ type Setter = fn(LockBuilder, Duration) -> LockBuilder;
 pub(crate) struct Settings {
     // Each builder method, and its argument in seconds if the user gave one.
     durations: [(Setter, Option<f64>); 4],
-    // Whether the store records who holds the lock.
-    identify: bool,
+    drift_ppm: Option<u32>,
+    // Whether the store records who holds the lock: at once, never, or by default after a renewal.
+    identify: Option<bool>,
     label: Option<String>,
 }
 
@@ -29,7 +30,8 @@ impl Settings {
         grace: Option<f64>,
         at_most: Option<f64>,
         attempt_timeout: Option<f64>,
-        identify: bool,
+        drift_ppm: Option<u32>,
+        identify: Option<bool>,
         label: Option<String>,
     ) -> Self {
         let durations: [(Setter, _); 4] = [
@@ -38,7 +40,7 @@ impl Settings {
             (LockBuilder::at_most, at_most),
             (LockBuilder::attempt_timeout, attempt_timeout),
         ];
-        Self { durations, identify, label }
+        Self { durations, drift_ppm, identify, label }
     }
 }
 
@@ -50,9 +52,14 @@ impl Settings {
                 builder = set(builder, duration(seconds));
             }
         }
-        if self.identify {
-            builder = builder.identify(self.label.as_deref());
+        if let Some(ppm) = self.drift_ppm {
+            builder = builder.drift(Drift::from_ppm(ppm));
         }
+        builder = match self.identify {
+            Some(true) => builder.identify(self.label.as_deref()),
+            Some(false) => builder.anonymous(),
+            None => builder,
+        };
         Ok(builder.build()?)
     }
 }

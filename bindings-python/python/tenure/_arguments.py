@@ -6,7 +6,7 @@ import functools
 import inspect
 from collections.abc import Callable
 from datetime import timedelta
-from numbers import Real
+from numbers import Integral, Real
 from typing import Any, Optional, TypedDict, TypeVar, Union
 
 from . import _native
@@ -18,6 +18,8 @@ Duration = Union[float, timedelta]
 Name = Union[str, bytes]
 Callback = Union[Callable[[T], object], Callable[[], object]]
 
+_MAX_U32 = 2**32 - 1
+
 
 class Options(TypedDict, total=False):
     """The keyword arguments that every kind of lock accepts. See `Store.lock`."""
@@ -28,7 +30,8 @@ class Options(TypedDict, total=False):
     grace: Optional[Duration]
     at_most: Optional[Duration]
     attempt_timeout: Optional[Duration]
-    identify: bool
+    drift_ppm: Optional[int]
+    identify: Optional[bool]
     label: Optional[str]
     on_lost: Optional[Callback[LeaseLost]]
     on_stopping: Optional[Callback[float]]
@@ -58,7 +61,8 @@ class Settings:
             seconds("grace", options.get("grace")),
             self.at_most,
             seconds("attempt_timeout", options.get("attempt_timeout")),
-            bool(options.get("identify", label is not None)),
+            _drift_ppm(options.get("drift_ppm")),
+            _identify(options.get("identify"), label),
             label,
         )
 
@@ -83,6 +87,24 @@ def seconds(argument: str, value: Duration | None) -> float | None:
     if not value >= 0:
         raise InvalidArgument(f"{argument} must be zero or more seconds, not {value}")
     return float(value)
+
+
+def _drift_ppm(value: int | None) -> int | None:
+    """Check the type of a drift bound. The native module refuses one that is too large."""
+    if value is None:
+        return None
+    if isinstance(value, bool) or not isinstance(value, Integral):
+        raise TypeError(f"drift_ppm must be a whole number of parts per million, not {value!r}")
+    if value < 0:
+        raise InvalidArgument(f"drift_ppm must be zero or more, not {value}")
+    return min(int(value), _MAX_U32)
+
+
+def _identify(identify: bool | None, label: str | None) -> bool | None:
+    """Return whether to record the holder at once, or `None` for the default."""
+    if identify is not None:
+        return bool(identify)
+    return None if label is None else True
 
 
 def check_blocking(blocking: bool | None) -> None:

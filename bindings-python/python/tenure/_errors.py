@@ -88,6 +88,12 @@ class Busy(TenureError):
 
     kind = "busy"
 
+    name: Optional[str] = None
+    """The name of the lock that was held. Of a multi-lock, it is that member."""
+
+    holder_token: Optional[int] = None
+    """The holder's fencing token, if the store reported it. Readers and permits have none here."""
+
 
 class AlreadyDone(TenureError):
     """The job is not due, so its block was not entered."""
@@ -162,6 +168,14 @@ def as_attribute_error(error: TenureError) -> TenureError:
     copy: TenureError = type(kind.__name__, (kind, AttributeError), members)(*error.args)
     copy.code = error.code
     return copy
+
+
+def busy(message: str, name: bytes, holder_token: Optional[int]) -> Busy:
+    """Create the exception for a lock that stayed held."""
+    error = Busy(message)
+    error.name = name.decode("utf-8", "surrogateescape")
+    error.holder_token = holder_token
+    return error
 
 
 def already_done(message: str, until: float, unexpected: bool) -> AlreadyDone:

@@ -11,7 +11,7 @@ import threading
 import time
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _native
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 logger = logging.getLogger("tenure")
+request_logger = logging.getLogger("tenure.request")
 
 # How long the exit waits for `on_lost` and `on_stopping` callbacks that are due, in seconds.
 _CALLBACK_TIMEOUT = 2
@@ -37,7 +38,9 @@ def prepare() -> None:
         new = _Process()
         if _processes.setdefault(os.getpid(), new) is new:
             new.start()
-    _native.log_debug_events(logger.isEnabledFor(logging.DEBUG))
+    _native.log_debug_events(
+        logger.isEnabledFor(logging.DEBUG), request_logger.isEnabledFor(logging.DEBUG)
+    )
 
 
 def request(operation: Operation[T]) -> T:
@@ -52,10 +55,12 @@ async def request_async(operation: Operation[T]) -> T:
     return await run_async(operation)
 
 
-def log(level: int, message: str, fields: dict[str, str]) -> None:
+def log(
+    level: int, message: str, fields: Mapping[str, object], to: logging.Logger = logger
+) -> None:
     """Log a message. A filter or a handler that raises loses only this one."""
     try:
-        logger.log(level, "%s", message, extra={"tenure": fields})
+        to.log(level, "%s", message, extra={"tenure": fields})
     except Exception:  # noqa: BLE001 - it comes from the application
         report_failure()
 
@@ -101,7 +106,7 @@ class _Process:
     def __init__(self) -> None:
         self.pid = os.getpid()
         self.events = _native.EventQueue()
-        self.unlogged: deque[tuple[int, str, list[tuple[str, str]]]] = deque()
+        self.unlogged: deque[tuple[int, str, list[tuple[str, str]], bool]] = deque()
         self.logging = threading.RLock()
         self.exiting = False
         self.callbacks: dict[object, Callable[[], object]] = {}
@@ -145,9 +150,13 @@ class _Process:
                 pass
 
     def log_next(self) -> None:
-        level, message, fields = self.unlogged.popleft()
+        level, message, fields, ends_request = self.unlogged.popleft()
         details = "".join(f" {key}={value}" for key, value in fields)
-        log(level, message + details, dict(fields))
+        if ends_request:
+            values = {key: int(value) if key.endswith("_ms") else value for key, value in fields}
+            log(level, message + details, values, request_logger)
+        else:
+            log(level, message + details, dict(fields))
 
     def finish(self) -> None:
         """Complete begun records and releases, and due callbacks. Leases in use will expire."""

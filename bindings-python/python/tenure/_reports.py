@@ -35,8 +35,8 @@ class Guarantees:
 class Holder:
     """One holder of a lock. A field is `None` if the store does not know it.
 
-    `host`, `pid`, `label` and `since` are what a holder with `identify` or `label` said about
-    itself. Nothing verifies them.
+    `host`, `pid`, `label` and `since` are what the holder has recorded about itself; see
+    `identify` in `Store.lock`. Nothing verifies them.
     """
 
     token: Optional[int]

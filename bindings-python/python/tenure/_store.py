@@ -124,8 +124,12 @@ class Store:
         at_most: how long a lease may last, even if its holder hangs. By default there is no limit.
         attempt_timeout: the timeout of one request to the store. The default is a sixth of the TTL,
             and at most 5 s.
-        identify, label: record the host, the process ID and a label for `status`, with one more
-            request. They are off by default.
+        drift_ppm: how far the clock rates of this host and the store may differ, in parts per
+            million. The default is 1000.
+        identify, label: `True` or a label records the host, the process ID and the label for
+            `status` at once, with one more request. `False` records nothing. By default, up to 64
+            leases of a process are recorded after their first renewal, on Redis and in PostgreSQL's
+            lease table.
         on_lost, on_stopping: callbacks for each lease; see `Lease.on_lost`.
 
         With these, an acquire raises `AlreadyDone` if the job is not due, on any machine:

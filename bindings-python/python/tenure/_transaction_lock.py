@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Optional, Union
 
 from . import _native
-from ._arguments import Duration, Name, check_blocking, encode, wait_limit
+from ._arguments import Duration, Name, check_blocking, decode, encode, wait_limit
 from ._errors import Busy
 from ._fenced.database import complete, is_in_transaction
 from ._joined import Client, client_of, resolve
@@ -55,7 +55,8 @@ def lock_transaction(
     client = client_of(resolve(database))
     if client.is_async:
         raise TypeError("this client is asynchronous: await lock_transaction_async")
-    complete(_Call(client, request).run(before_wait=lambda: None))
+    with _naming_busy(key):
+        complete(_Call(client, request).run(before_wait=lambda: None))
 
 
 def lock_transaction_async(
@@ -84,7 +85,7 @@ async def _lock_async(database: object, key: Key, blocking: bool, timeout: Durat
         )
 
     call = _Call(client, request)
-    with turn_on(database) as turn:
+    with _naming_busy(key), turn_on(database) as turn:
         if not await turn.wait(limit):
             raise Busy(f"lock {key!r}: {_BEHIND_WAIT}")
 
@@ -96,7 +97,18 @@ async def _lock_async(database: object, key: Key, blocking: bool, timeout: Durat
             call.is_cancelled = True
             await _wait_until_ended(task)
             raise
-    task.result()
+        task.result()
+
+
+@contextlib.contextmanager
+def _naming_busy(key: Key) -> Iterator[None]:
+    """Give `Busy` the lock's name. A numeric key has none."""
+    try:
+        yield
+    except Busy as error:
+        if isinstance(key, (str, bytes)):
+            error.name = decode(encode("key", key))
+        raise
 
 
 class _Call:
