@@ -16,6 +16,9 @@ function setUp(store = memory()) {
   return { locks, warnings };
 }
 
+/** Leaves out the warnings that any long wait gets. */
+const ofNesting = (warnings) => warnings.filter(({ text }) => !text.startsWith("still waiting"));
+
 for (const [title, outer, inner] of [
   ["a lock in itself", {}, {}],
   ["a writer in a reader", SHARED, {}],
@@ -51,25 +54,25 @@ test("a manager warns of ten names at most", () =>
     assert.equal(warnings.length, 10);
   }));
 
-test("a long queue of shorter leases gets no warning", () =>
+test("a long queue of shorter leases gets no warning of nesting", () =>
   forSeeds(10, async () => {
     const { locks, warnings } = setUp();
     const work = () => sleep(between(TTL / 2, TTL - 100));
     await Promise.all(Array.from({ length: 8 }, () => locks.request("job", work)));
-    assert.deepEqual(warnings, []);
+    assert.deepEqual(ofNesting(warnings), []);
   }));
 
-test("a semaphore that keeps serving beside one long holder gets no warning", () =>
+test("a semaphore that keeps serving beside one long holder gets no warning of nesting", () =>
   forSeeds(10, async () => {
     const { locks, warnings } = setUp();
     const permit = await locks.acquire("pool", { limit: 2 });
     const work = () => sleep(between(TTL / 4, TTL / 2));
     await Promise.all(Array.from({ length: 12 }, () => locks.request("pool", { limit: 2 }, work)));
     await permit.release();
-    assert.deepEqual(warnings, []);
+    assert.deepEqual(ofNesting(warnings), []);
   }));
 
-test("a permit that has its slot, and waits for another manager's lock, gets no warning", () =>
+test("a permit that has its slot, and waits for another manager's lock, gets no warning of nesting", () =>
   forSeeds(1, async () => {
     const store = memory();
     const { locks, warnings } = setUp(store);
@@ -79,10 +82,10 @@ test("a permit that has its slot, and waits for another manager's lock, gets no 
     await sleep(3 * TTL);
     await lease.release();
     await waiting;
-    assert.deepEqual(warnings, []);
+    assert.deepEqual(ofNesting(warnings), []);
   }));
 
-test("a wait behind another manager, or one that has ended, gets no warning", () =>
+test("a wait behind another manager, or one that has ended, gets no warning of nesting", () =>
   forSeeds(3, async () => {
     const store = memory();
     const [holder, waiter] = [setUp(store), setUp(store)];
@@ -93,5 +96,5 @@ test("a wait behind another manager, or one that has ended, gets no warning", ()
     await sleep(3 * TTL);
     await lease.release();
     await waiting;
-    assert.deepEqual([holder.warnings, waiter.warnings], [[], []]);
+    assert.deepEqual([holder.warnings, ofNesting(waiter.warnings)], [[], []]);
   }));
