@@ -12,6 +12,16 @@ use crate::{client::Client, conversation::Route as _, holders::record_text};
 /// A record lasts for 90 s and twice the TTL, so a repeat may come a TTL later than this.
 const REFRESH: Duration = Duration::from_secs(60);
 
+/// Stores records with the expiry that the admin script gives one. Each key has two arguments: the
+/// record, and the lease's TTL in milliseconds. A script's reply must be a string, or the connection
+/// takes it for a stray one.
+const WRITE_ALL: &str = "\
+for index, key in ipairs(KEYS) do
+    local expiry = string.format('%d', 2 * ARGV[2 * index] + 90000)
+    redis.call('SET', key, ARGV[2 * index - 1], 'PX', expiry)
+end
+return 'recorded'";
+
 impl DefaultRecords for Client {
     fn write<'a>(&'a self, records: &'a [HolderRecord]) -> AdminFuture<'a, Option<Duration>> {
         Box::pin(async move {
@@ -58,7 +68,7 @@ impl Client {
 
     fn write_all(&self, records: &[HolderRecord]) -> Cmd {
         let mut command = Cmd::new();
-        command.arg("EVAL").arg(admin::RECORD_MANY).arg(records.len());
+        command.arg("EVAL").arg(WRITE_ALL).arg(records.len());
         for record in records {
             command.arg(self.record_key(&record.grant));
         }

@@ -15,12 +15,6 @@ use super::{Arg, Command, Script, layout::beside, queue};
 /// How often a holder must repeat [`record`].
 pub const REFRESH: Duration = Duration::from_secs(30);
 
-/// The script that stores many records at once, on a single server. Its keys are those of the
-/// records, and each has two arguments: the record, and the lease's TTL in milliseconds.
-#[doc(hidden)]
-pub const RECORD_MANY: &str = "for index, key in ipairs(KEYS) do \
-    redis.call('SET', key, ARGV[2 * index - 1], 'PX', string.format('%d', 2 * ARGV[2 * index] + 90000)) end";
-
 /// How many bytes of a key's value [`is_lock`] needs.
 pub const HEAD_LEN: usize = 64;
 
