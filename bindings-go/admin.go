@@ -24,7 +24,7 @@ type Holder struct {
 	Remaining   time.Duration // Negative if it is unknown, or the lock has no TTL.
 	Description string        // What the store itself knows of the holder.
 
-	// These are recorded only for a holder with a [Label].
+	// These are recorded for a holder with a [Label], and for long leases: see [Anonymous].
 	Host  string
 	PID   int // Zero for a detached lease.
 	Label string

@@ -113,3 +113,11 @@ func TestGuaranteesAreReportedAndCanBeRequired(t *testing.T) {
 		}
 	})
 }
+
+func TestAnonymousOverridesALabel(t *testing.T) {
+	f := onRedis(t)
+	f.take("lock", longTTL, tenure.Label("backup"), tenure.Anonymous())
+	status, err := f.store.Status(f.ctx, "lock")
+	f.ok(err)
+	f.require(len(status.Holders) == 1 && status.Holders[0].PID == 0, "the holder is %+v", status.Holders)
+}

@@ -10,6 +10,8 @@ import "C"
 import (
 	"context"
 	"log/slog"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"unsafe"
 )
@@ -20,6 +22,9 @@ var chosenLogger atomic.Pointer[slog.Logger]
 //
 // A loss is logged as an error, a failed renewal and the grace period as warnings, and grants and
 // releases at the debug level. Renewals do not wait for the handler.
+//
+// A wait that has lasted one TTL is a warning. Each request ends with the debug message "request
+// ended", whose attributes are lock, outcome, and the integers waited_ms and held_ms.
 func SetLogger(logger *slog.Logger) { chosenLogger.Store(logger) }
 
 func logger() *slog.Logger {
@@ -53,7 +58,17 @@ func tenureGoLog(_ unsafe.Pointer, record *C.tenure_client_log_record) {
 	}
 	attributes := make([]slog.Attr, record.field_count)
 	for i, field := range unsafe.Slice(record.fields, record.field_count) {
-		attributes[i] = slog.String(C.GoString(field.name), C.GoString(field.value))
+		attributes[i] = attribute(C.GoString(field.name), C.GoString(field.value))
 	}
 	logger.LogAttrs(ctx, level, C.GoString(record.message), attributes...)
+}
+
+// attribute turns a count of milliseconds into a number, which a handler can add to a metric.
+func attribute(name, value string) slog.Attr {
+	if strings.HasSuffix(name, "_ms") {
+		if number, err := strconv.ParseInt(value, 10, 64); err == nil {
+			return slog.Int64(name, number)
+		}
+	}
+	return slog.String(name, value)
 }

@@ -2,6 +2,7 @@ package tenure_test
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"regexp"
 	"sync"
@@ -54,4 +55,22 @@ func TestWarningsOfTheSelfCheckGoToSlog(t *testing.T) {
 	server := startRedis(t, "--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru")
 	f := connect(t, "redis://"+server.address)
 	f.eventually("the warning is logged", func() bool { return log.has(`level=WARN .*volatile-lru.* scope=`) })
+}
+
+// The logger belongs to the process, so this test runs alone.
+func TestALongWaitAndTheEndOfARequestGoToSlog(t *testing.T) {
+	var log logBuffer
+	defer tenure.SetLogger(nil)
+	tenure.SetLogger(slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	f := connect(t, t.TempDir())
+	f.take("stuck", longTTL, tenure.Label("backup"))
+
+	ctx, cancel := context.WithCancel(f.ctx)
+	waited := spawn(func() error { return f.store.With(ctx, "stuck", succeed, tenure.TTL(time.Second)) })
+	f.eventually("the wait is logged", func() bool { return log.has(`"WARN".*"lock":"stuck","holder":"pid \d+ .*backup`) })
+	cancel()
+	f.is(receive(f, waited), context.Canceled)
+	f.eventually("the request's end is logged", func() bool {
+		return log.has(`"request ended","lock":"stuck","outcome":"cancelled","waited_ms":\d{4,},"held_ms":0`)
+	})
 }

@@ -3,7 +3,10 @@ package tenure
 // #include <tenure_client.h>
 import "C"
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // An Option changes how a lock is acquired. If it is given twice, the last one counts. An invalid
 // one makes the call that receives it fail with [ErrInvalidArgument].
@@ -90,6 +93,19 @@ func AttemptTimeout(d time.Duration) Option {
 	})
 }
 
+// DriftPPM sets how far the clock rates of this host and the store may differ, in parts per million.
+// The default is 1000, and 0 is rounded up to 1.
+func DriftPPM(ppm int) Option {
+	return option(func(s *settings) error {
+		if ppm < 0 {
+			return invalid("DriftPPM must not be negative, but is %d", ppm)
+		}
+		// C takes 0 for the default.
+		s.options.drift_ppm = C.uint32_t(min(max(int64(ppm), 1), math.MaxUint32))
+		return nil
+	})
+}
+
 // Timeout limits the wait for the lock, but not the work. The error is then [ErrBusy], or the
 // store's if that was the obstacle. By default only the context ends the wait, even while the store
 // is unreachable.
@@ -120,6 +136,16 @@ func Label(label string) Option {
 	return option(func(s *settings) error {
 		s.label = &label
 		return checkText("the label", label)
+	})
+}
+
+// Anonymous records nothing about the holder in the store, even with a [Label]. By default, up to 64
+// leases of a process record their holder after their first renewal, on Redis and in PostgreSQL's
+// lease table.
+func Anonymous() Option {
+	return option(func(s *settings) error {
+		s.options.anonymous = 1
+		return nil
 	})
 }
 

@@ -71,6 +71,37 @@ internal static class Administration
     [Test(StoreKind.Redis)]
     private static Task TheSelfChecksWarningsAreLogged(Sandbox box) => box.Start(AwaitWarning).SucceedsAsync();
 
+    [Test(StoreKind.Redis)]
+    private static async Task AnonymousOverridesALabel(Sandbox box)
+    {
+        await using var lease = await box.Take("a", LongTtl with { Label = "backup", Anonymous = true });
+        That((await box.Store.GetStatusAsync("a")).Holders.Single().ProcessId is null);
+    }
+
+    [Test(StoreKind.Folder)]
+    private static Task ALongWaitAndTheEndOfARequestAreLogged(Sandbox box) => box.Start(WaitLong).SucceedsAsync();
+
+    private static async Task WaitLong(string url)
+    {
+        ConcurrentQueue<TenureLogRecord> records = [];
+        using var subscription = TenureLog.Subscribe(TenureLogLevel.Debug, records.Enqueue);
+        await using var store = await LockStore.ConnectAsync(url);
+        await using var lease = await store.Lock("stuck", LongTtl with { Label = "backup" }).AcquireAsync();
+
+        using CancellationTokenSource cancel = new();
+        var waiting = store.Lock("stuck", new() { Ttl = Seconds(1) }).AcquireAsync(cancellationToken: cancel.Token);
+        await Eventually(() => records.Any(record => record.Fields.ContainsKey("holder")));
+        var warning = records.Single(record => record.Fields.ContainsKey("holder"));
+        Equal((TenureLogLevel.Warning, "stuck"), (warning.Level, warning.Fields["lock"]));
+        Contains("backup", warning.Fields["holder"]);
+
+        await cancel.CancelAsync();
+        await ThrowsAsync<OperationCanceledException>(() => waiting);
+        await Eventually(() => records.Any(record => record.Message == "request ended"));
+        var ended = records.Single(record => record.Message == "request ended").Fields;
+        Equal(("stuck", "cancelled", "0"), (ended["lock"], ended["outcome"], ended["held_ms"]));
+    }
+
     private static async Task AwaitWarning(string url)
     {
         ConcurrentQueue<TenureLogRecord> records = [];

@@ -26,6 +26,15 @@ internal static class Errors
     }
 
     [Test(StoreKind.Folder)]
+    private static async Task ADriftThatLeavesNoRoomIsRefused(Sandbox box)
+    {
+        Throws<ArgumentOutOfRangeException>(() => box.Store.Lock("a", new() { DriftPpm = -1 }), "DriftPpm");
+        await ThrowsAsync<ArgumentException>(() => box.Take("a", new() { DriftPpm = 900_000 }), "of the TTL is usable");
+        await ThrowsAsync<ArgumentException>(
+            () => box.Take("a", new() { DriftPpm = 1_000_000 }), "a drift bound of 1000000 ppm is too large");
+    }
+
+    [Test(StoreKind.Folder)]
     private static async Task OtherBadArgumentsAreRefused(Sandbox box)
     {
         var store = box.Store;

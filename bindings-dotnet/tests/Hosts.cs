@@ -35,6 +35,7 @@ internal static class Hosts
         That((await second.NextTermAsync()).Token > term.Token);
         await second.Host.StopAsync();
         await Eventually(async () => !await box.IsHeld("office"));
+        await Eventually(() => first.Log.Any(entry => entry is { Category: "Tenure.Request", Lock: "office" }));
         That(first.Service.IsCompletedSuccessfully && second.Service.IsCompletedSuccessfully && first.Terms.Reader.Count == 0);
     }
 

@@ -24,6 +24,9 @@ type Format = Box<dyn Fn(Map<String, Value>) -> Value + Send + Sync>;
 /// The target of the self-check's warnings, which each command prints in its own form.
 const SELF_CHECK: &str = "tenure::self_check";
 
+/// The target of the warning of a long wait. A command that waits names the holder by itself.
+const LONG_WAIT: &str = "tenure::long_wait";
+
 static ENABLED: AtomicBool = AtomicBool::new(false);
 static AS_EVENT: OnceLock<Format> = OnceLock::new();
 
@@ -51,7 +54,9 @@ impl Subscriber for Printer {
     /// The stores' client libraries are left out, because they may log credentials.
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         let target = metadata.target();
-        metadata.is_event() && target.starts_with("tenure") && target != SELF_CHECK
+        metadata.is_event()
+            && target.starts_with("tenure")
+            && ![SELF_CHECK, LONG_WAIT].contains(&target)
     }
 
     fn event(&self, event: &Event<'_>) {

@@ -217,8 +217,15 @@ typedef struct {
     uint32_t require_failover;
     // The weakest acceptable tenure_client_fairness.
     uint32_t require_fairness;
+    // How far the clock rates of this host and the store may differ, in parts per million. The
+    // default is 1000, so the smallest bound is 1.
+    uint32_t drift_ppm;
+    // If not 0, the store records nothing about the holder, even with a `label`. By default, up to 64
+    // leases of a process record their holder after their first renewal, on Redis and in
+    // PostgreSQL's lease table.
+    uint32_t anonymous;
     // For later options. Must be zero.
-    uint32_t reserved[17];
+    uint32_t reserved[15];
 } tenure_client_options;
 
 // An acquired lock, read lock, permit, multi-lock or leadership. Release it even after it is lost,
@@ -330,7 +337,8 @@ typedef struct {
     int64_t since_ms;
     // What the store itself knows about the holder, such as a process or a session, or NULL.
     const char *description;
-    // The holder's host name, or NULL if it did not record it: see `label` in the options.
+    // The holder's host name, or NULL if it did not record it: see `label` and `anonymous` in the
+    // options.
     const char *host;
     // The holder's label, or NULL.
     const char *label;

@@ -3,7 +3,7 @@
 use std::{ffi::c_char, sync::Arc, time::Duration};
 
 use tenure::{
-    Requirements,
+    Drift, Requirements,
     blocking::{Lock, LockBuilder},
 };
 
@@ -52,8 +52,15 @@ pub struct tenure_client_options {
     pub require_failover: u32,
     /// The weakest acceptable tenure_client_fairness.
     pub require_fairness: u32,
+    /// How far the clock rates of this host and the store may differ, in parts per million. The
+    /// default is 1000, so the smallest bound is 1.
+    pub drift_ppm: u32,
+    /// If not 0, the store records nothing about the holder, even with a `label`. By default, up to 64
+    /// leases of a process record their holder after their first renewal, on Redis and in
+    /// PostgreSQL's lease table.
+    pub anonymous: u32,
     /// For later options. Must be zero.
-    pub reserved: [u32; 17],
+    pub reserved: [u32; 15],
 }
 
 /// Options that have been checked, and the store that they are for.
@@ -109,6 +116,12 @@ impl Settings<'_> {
             if milliseconds != 0 {
                 builder = set(builder, Duration::from_millis(milliseconds));
             }
+        }
+        if self.options.drift_ppm != 0 {
+            builder = builder.drift(Drift::from_ppm(self.options.drift_ppm));
+        }
+        if self.options.anonymous != 0 {
+            return builder.anonymous();
         }
         match self.label {
             Some(label) => builder.identify(Some(label).filter(|label| !label.is_empty())),

@@ -28,7 +28,8 @@ pub struct tenure_client_holder {
     pub since_ms: i64,
     /// What the store itself knows about the holder, such as a process or a session, or NULL.
     pub description: *const c_char,
-    /// The holder's host name, or NULL if it did not record it: see `label` in the options.
+    /// The holder's host name, or NULL if it did not record it: see `label` and `anonymous` in the
+    /// options.
     pub host: *const c_char,
     /// The holder's label, or NULL.
     pub label: *const c_char,

@@ -59,7 +59,9 @@ static void mistakes_are_named(void)
     refuses(OPTIONS(.slots_only = 1), "needs a `limit`");
     refuses(OPTIONS(.require_fencing = 4), "require_fencing");
     refuses(OPTIONS(.label = "\xff"), "label");
-    refuses(OPTIONS(.reserved[16] = 1), "reserved");
+    refuses(OPTIONS(.reserved[14] = 1), "reserved");
+    refuses(OPTIONS(.drift_ppm = 1000000), "a drift bound of 1000000 ppm is too large");
+    refuses(OPTIONS(.drift_ppm = 900000), "of the TTL is usable");
     refuses_schedule(NULL, "`schedule` is NULL");
     refuses_schedule(SCHEDULE(0), "exactly one");
     refuses_schedule(SCHEDULE(.once_per_ms = 1000, .at_least_ms = 1000), "exactly one");

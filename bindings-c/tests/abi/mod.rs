@@ -66,7 +66,8 @@ pub(crate) fn record(name: &str, text: &str) {
     }
 }
 
-/// Returns whether the declaration `old` still exists. An enum may gain values at its end.
+/// Returns whether the declaration `old` still exists. An enum may gain values at its end, and a struct
+/// may name some of its reserved words.
 pub(crate) fn is_kept(old: &str, declared: &[String]) -> bool {
     // A C program cannot refer to a parameter by its name, so this rename breaks none.
     let old = &*old.replace("uint64_t patience,", "uint64_t timeout,");
@@ -76,7 +77,38 @@ pub(crate) fn is_kept(old: &str, declared: &[String]) -> bool {
     {
         return declared.iter().any(|new| new.starts_with(values) && new.ends_with(name));
     }
-    declared.iter().any(|new| new == old)
+    declared.iter().any(|new| new == old || takes_reserved_words(old, new))
+}
+
+/// Returns whether the struct `new` differs from `old` only by `uint32_t` fields that replace the
+/// first words of `reserved`. Its size and the other offsets are then the same.
+fn takes_reserved_words(old: &str, new: &str) -> bool {
+    let (Some(old), Some(new)) = (Reserving::parse(old), Reserving::parse(new)) else {
+        return false;
+    };
+    let Some(added) = new.fields.strip_prefix(old.fields) else { return false };
+
+    let added: Vec<_> = added.split_terminator("; ").collect();
+    let is_word = |field: &&str| {
+        let name = field.strip_prefix("uint32_t ");
+        name.is_some_and(|name| name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_'))
+    };
+    added.iter().all(is_word) && added.len() + new.words == old.words && new.end == old.end
+}
+
+/// The declaration of a struct, split at its field `reserved`.
+struct Reserving<'a> {
+    fields: &'a str,
+    words: usize,
+    end: &'a str,
+}
+
+impl<'a> Reserving<'a> {
+    fn parse(declaration: &'a str) -> Option<Self> {
+        let (fields, rest) = declaration.split_once("uint32_t reserved[")?;
+        let (words, end) = rest.split_once(']')?;
+        Some(Self { fields, words: words.parse().ok()?, end })
+    }
 }
 
 /// Returns the declarations without comments and layout: cbindgen wraps a function's arguments

@@ -5,17 +5,23 @@ namespace Tenure.Hosting;
 /// <summary>Forwards Tenure's events to a logger, down to the level that is enabled when it is created.</summary>
 internal sealed class LogForwarder : IDisposable
 {
+    // This event has its own category, so that it can be enabled without the other debug events.
+    private const string RequestEnded = "request ended";
+
     private readonly IDisposable subscription;
 
     public LogForwarder(ILoggerFactory factory)
     {
         var logger = factory.CreateLogger("Tenure");
-        var enabled = Enum.GetValues<TenureLogLevel>().Where(level => logger.IsEnabled(Convert(level)));
+        var requests = factory.CreateLogger("Tenure.Request");
+        var enabled = Enum.GetValues<TenureLogLevel>()
+            .Where(level => logger.IsEnabled(Convert(level)) || requests.IsEnabled(Convert(level)));
         subscription = TenureLog.Subscribe(enabled.DefaultIfEmpty(TenureLogLevel.Error).Max(), record =>
         {
             // Structured loggers take the fields from a state of this type.
             var fields = record.Fields.Select(field => KeyValuePair.Create(field.Key, (object?)field.Value)).ToList();
-            logger.Log(Convert(record.Level), default, fields, null, (_, _) => record.ToString());
+            var category = record.Message == RequestEnded ? requests : logger;
+            category.Log(Convert(record.Level), default, fields, null, (_, _) => record.ToString());
         });
     }
 

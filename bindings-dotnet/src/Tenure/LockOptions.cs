@@ -21,10 +21,22 @@ public sealed record LockOptions
     public TimeSpan? AttemptTimeout { get; init; }
 
     /// <summary>
+    /// How far the clock rates of this host and the store may differ, in parts per million. The default is 1000, and 0 is
+    /// rounded up to 1.
+    /// </summary>
+    public int? DriftPpm { get; init; }
+
+    /// <summary>
     /// Records the host name, the process ID and this label, which may be empty, for <see cref="LockStore.GetStatusAsync"/>.
     /// That takes one more request.
     /// </summary>
     public string? Label { get; init; }
+
+    /// <summary>
+    /// Records nothing about the holder in the store, even with a <see cref="Label"/>. By default, up to 64 leases of a process
+    /// record their holder after their first renewal, on Redis and in PostgreSQL's lease table.
+    /// </summary>
+    public bool Anonymous { get; init; }
 
     /// <summary>How often the lock's job may run. The record belongs to the first lock, which must be exclusive.</summary>
     public Schedule? Schedule { get; init; }
@@ -46,12 +58,17 @@ public sealed record LockOptions
     {
         if (Label is not null)
             Arguments.Text(Label);
+        if (DriftPpm < 0)
+            throw new ArgumentOutOfRangeException(nameof(DriftPpm), DriftPpm, "The drift bound must not be negative.");
         return new()
         {
             TtlMs = Arguments.Duration(Ttl),
             GraceMs = Arguments.Duration(Grace),
             AtMostMs = Arguments.Duration(AtMost),
             AttemptTimeoutMs = Arguments.Duration(AttemptTimeout),
+            // The library takes 0 for the default.
+            DriftPpm = DriftPpm is { } ppm ? (uint)Math.Max(ppm, 1) : 0,
+            Anonymous = Anonymous ? 1u : 0u,
             RequireFencing = (uint)RequireFencing.GetValueOrDefault(),
             RequireTenancy = (uint)RequireTenancy.GetValueOrDefault(),
             RequireFailover = (uint)RequireFailover.GetValueOrDefault(),

@@ -79,12 +79,12 @@ public sealed class Holder
     /// <summary>The holder's <see cref="LockOptions.Label"/>.</summary>
     public string? Label { get; }
 
-    /// <summary>The holder's host name, if it set a label.</summary>
+    /// <summary>The holder's host name, if it has recorded itself.</summary>
     public string? Host { get; }
 
-    /// <summary>The holder's process ID, if it set a label.</summary>
+    /// <summary>The holder's process ID, if it has recorded itself.</summary>
     public int? ProcessId { get; }
 
-    /// <summary>The time of the grant by the holder's clock, if it set a label.</summary>
+    /// <summary>The time of the grant by the holder's clock, if it has recorded itself.</summary>
     public DateTimeOffset? Since { get; }
 }

@@ -35,6 +35,8 @@ public enum TenureLogLevel
     /// <summary>A notable event that needs no action.</summary>
     Information = 3,
 
-    /// <summary>For example, a grant or a release.</summary>
+    /// <summary>
+    /// For example, a grant or a release, and "request ended" with the fields lock, outcome, waited_ms and held_ms.
+    /// </summary>
     Debug = 4,
 }

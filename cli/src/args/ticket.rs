@@ -20,6 +20,10 @@ pub(crate) struct Acquire {
     #[arg(long, value_name = "DUR", value_parser = duration::parse, allow_hyphen_values = true)]
     pub(crate) ttl: Option<Duration>,
 
+    /// How far the clock rates of this machine and the store may differ, in parts per million [default: 1000]
+    #[arg(long, value_name = "PPM", allow_hyphen_values = true)]
+    pub(crate) drift_ppm: Option<u32>,
+
     #[command(flatten)]
     pub(crate) timeouts: Timeouts,
 

@@ -38,11 +38,12 @@ static CHECK_STDOUT: extern "C" fn() = {
 
 /// Acquires the lock and leaves it taken. Returns the exit code.
 pub(crate) async fn main(args: args::Acquire) -> Result<u8, Failure> {
-    let args::Acquire { name, store, ttl, timeouts, label, json, quiet, waiting } = args;
+    let args::Acquire { name, store, ttl, drift_ppm, timeouts, label, json, quiet, waiting } = args;
     let lease = args::Lease {
         store,
         ttl: ttl.unwrap_or(DEFAULT_TTL),
         grace: None,
+        drift_ppm,
         timeouts,
         label,
         json,

@@ -2,7 +2,9 @@
 
 use std::{ffi::OsString, sync::Arc, time::Duration};
 
-use tenure::{Access, ConfigError, Fencing, LeaseConfig, Lock, LockBuilder, LockError, Store};
+use tenure::{
+    Access, ConfigError, Drift, Fencing, LeaseConfig, Lock, LockBuilder, LockError, Store,
+};
 use tenure_core::TimeLimit;
 use tokio::time::timeout;
 
@@ -44,6 +46,9 @@ impl Target {
             if let Some(grace) = lease.grace {
                 builder = builder.grace(grace);
             }
+            if let Some(ppm) = lease.drift_ppm {
+                builder = builder.drift(Drift::from_ppm(ppm));
+            }
             if let Some(attempt_timeout) = lease.timeouts.attempt_timeout {
                 builder = builder.attempt_timeout(attempt_timeout);
             }
@@ -55,6 +60,14 @@ impl Target {
             lock = lock.poll_pause(Duration::from_millis(20), Duration::from_millis(100));
         }
         let lock = lock.build().map_err(|error| {
+            let works_without_drift = builder(lease.ttl).drift(Drift::DEFAULT).build().is_ok();
+            let is_too_large =
+                matches!(error, LockError::Config(ConfigError::DriftTooLarge { .. }));
+            if is_too_large || works_without_drift {
+                return Failure::usage(format_args!(
+                    "--drift-ppm leaves no room in --ttl: {error}"
+                ));
+            }
             in_terms_of_options(&error, lease, |ttl| builder(ttl).build().is_ok())
         })?;
 

@@ -16,6 +16,7 @@ internal struct NativeOptions
     public ulong TtlMs, GraceMs, AtMostMs, AttemptTimeoutMs;
     public nint Canceller, Label;
     public uint Shared, Limit, SlotsOnly, RequireFencing, RequireTenancy, RequireFailover, RequireFairness;
+    public uint DriftPpm, Anonymous;
 }
 
 [StructLayout(LayoutKind.Sequential)]
