@@ -38,6 +38,8 @@ mod model;
 mod mutants;
 mod network;
 mod oldest_rust;
+#[cfg(test)]
+mod option_table;
 mod ordinary_user;
 mod package;
 mod portability;
