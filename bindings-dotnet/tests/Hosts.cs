@@ -246,7 +246,7 @@ internal static class Hosts
         public App(string url, LockOptions options, Func<Leadership, CancellationToken, Task> work, bool? abortOnConnectFail = null)
         {
             var builder = Microsoft.Extensions.Hosting.Host.CreateEmptyApplicationBuilder(null);
-            builder.Logging.AddProvider(this);
+            builder.Logging.AddProvider(this).AddFilter("Tenure.Request", LogLevel.Debug);
             builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = WaitLimit);
             var services = abortOnConnectFail is { } abort ? builder.Services.AddTenure(url, abort) : builder.Services.AddTenure(url);
             services.AddHostedService(provider => new Service(
