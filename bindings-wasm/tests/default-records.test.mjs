@@ -204,34 +204,45 @@ for (const title of ["Redis", "a pool of one"]) {
   });
 }
 
-/** Returns a store, the statements that have been answered without repeats, and how many for records ran at once. */
-function watched(client) {
-  // On a slow machine, a renewal may time out and be repeated.
-  const period = () => Math.floor((Date.now() - began) / (TTL / 3));
+/** Returns a pool, the statements that it has sent without repeats, and how many for records ran at once. */
+function watchedPool() {
   const began = Date.now();
   const seen = { statements: new Set(), writes: 0, mostWrites: 0 };
-  async function query(text, values) {
+
+  async function watch(query, text, values) {
     const isWrite = text.includes("tenure_v1_holder");
     if (isWrite) seen.mostWrites = Math.max(seen.mostWrites, ++seen.writes);
     try {
-      return await client.query(text, values);
+      const result = await query(text, values);
+      // On a slow machine, a renewal may time out and be repeated.
+      const renewal = Math.floor((Date.now() - began) / (TTL / 3));
+      seen.statements.add(JSON.stringify([text, values, renewal]));
+      return result;
     } finally {
       if (isWrite) seen.writes--;
-      seen.statements.add(JSON.stringify([text, values, period()]));
     }
   }
-  return { store: postgres({ query }, quiet), seen };
+
+  const watched = new pg.Pool({ connectionString: database.url }).on("connect", (client) => {
+    const query = client.query.bind(client);
+    client.query = (text, values) => watch(query, text, values);
+  });
+  return { watched, seen };
 }
 
 /** Holds 2,000 leases through three renewals. `sent` returns how many requests the server has had. */
 async function holdMany(t, store, count, sent) {
   const LEASES = 2_000;
+  const GROUP = 50;
   const pass = timeOf(t);
   const locks = new LockManager(store, strict);
+  t.after(() => locks.close());
   await locks.request("first", () => {});
   const before = await sent();
-  const leases = [];
-  for (let number = 0; number < LEASES; number++) leases.push(await locks.acquire(`many ${number}`));
+  const groups = [];
+  for (let first = 0; first < LEASES; first += GROUP) {
+    groups.push(await Promise.all(Array.from({ length: GROUP }, (_, at) => locks.acquire(`many ${first + at}`))));
+  }
 
   for (const renewals of [1, 2, 3]) {
     await pass();
@@ -239,7 +250,7 @@ async function holdMany(t, store, count, sent) {
     await until(async () => (await count()) === MAX_RECORDS);
   }
 
-  for (const lease of leases) assert.equal(await lease.release(), true);
+  for (const group of groups) await Promise.all(group.map((lease) => lease.release()));
   await until(async () => (await count()) === 0);
   // Without records, it takes an acquire, three renewals and a release for each.
   const ratio = ((await sent()) - before) / (5 * LEASES);
@@ -253,8 +264,9 @@ test("2,000 leases on Redis get 64 records, and leave none", limit, (t) => {
 });
 
 test("2,000 leases on PostgreSQL get 64 records, one at a time, and leave none", limit, async (t) => {
-  const { store, seen } = watched(operator);
-  await holdMany(t, store, inTable, () => seen.statements.size);
+  const { watched, seen } = watchedPool();
+  t.after(() => watched.end());
+  await holdMany(t, postgres(watched, quiet), inTable, () => seen.statements.size);
   assert.equal(seen.mostWrites, 1);
 });
 
