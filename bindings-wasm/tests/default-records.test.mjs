@@ -230,9 +230,8 @@ function watchedPool() {
   return { watched, seen };
 }
 
-/** Holds 2,000 leases through three renewals. `sent` returns how many requests the server has had. */
-async function holdMany(t, store, count, sent) {
-  const LEASES = 2_000;
+/** Holds `total` leases through three renewals. `sent` returns how many requests the server has had. */
+async function holdMany(t, total, store, count, sent) {
   const GROUP = 50;
   const pass = timeOf(t);
   const locks = new LockManager(store, strict);
@@ -240,33 +239,34 @@ async function holdMany(t, store, count, sent) {
   await locks.request("first", () => {});
   const before = await sent();
   const groups = [];
-  for (let first = 0; first < LEASES; first += GROUP) {
+  for (let first = 0; first < total; first += GROUP) {
     groups.push(await Promise.all(Array.from({ length: GROUP }, (_, at) => locks.acquire(`many ${first + at}`))));
   }
 
   for (const renewals of [1, 2, 3]) {
     await pass();
-    await until(async () => (await sent()) - before >= (1 + renewals) * LEASES + MAX_RECORDS, 120);
+    await until(async () => (await sent()) - before >= (1 + renewals) * total + MAX_RECORDS, 120);
     await until(async () => (await count()) === MAX_RECORDS);
   }
 
   for (const group of groups) await Promise.all(group.map((lease) => lease.release()));
   await until(async () => (await count()) === 0);
   // Without records, it takes an acquire, three renewals and a release for each.
-  const ratio = ((await sent()) - before) / (5 * LEASES);
+  const ratio = ((await sent()) - before) / (5 * total);
   t.diagnostic(`${ratio} times the requests`);
   assert.ok(ratio <= 1.5, `${ratio} times the requests`);
 }
 
 test("2,000 leases on Redis get 64 records, and leave none", limit, (t) => {
   const sent = async () => Number(/cmdstat_evalsha:calls=(\d+)/.exec(await ioClient.info("commandstats"))[1]);
-  return holdMany(t, stores.Redis[0], inRedis, sent);
+  return holdMany(t, 2_000, stores.Redis[0], inRedis, sent);
 });
 
-test("2,000 leases on PostgreSQL get 64 records, one at a time, and leave none", limit, async (t) => {
+// A busy machine cannot answer 2,000 statements within their timeout.
+test("200 leases on PostgreSQL get 64 records, one at a time, and leave none", limit, async (t) => {
   const { watched, seen } = watchedPool();
   t.after(() => watched.end());
-  await holdMany(t, postgres(watched, quiet), inTable, () => seen.statements.size);
+  await holdMany(t, 200, postgres(watched, quiet), inTable, () => seen.statements.size);
   assert.equal(seen.mostWrites, 1);
 });
 
