@@ -85,16 +85,32 @@ class Crowd {
   }
 
   delete(wait: Wait): void {
-    if (!this.#waits.delete(wait) || this.#waits.size > 0) return;
-    this.#alarm.clear();
-    this.#crowds.delete(this.#name);
-    if (this.#warning) this.#warning.isCurrent = false;
+    if (!this.#waits.delete(wait)) return;
+
+    // A lock that is never without waiters can get stuck again.
+    if (this.#warning && !this.#hasOverdueWait()) {
+      this.#warning.isCurrent = false;
+      this.#warning = undefined;
+      this.#sleep(clock.now());
+    }
+    if (this.#waits.size === 0) {
+      this.#alarm.clear();
+      this.#crowds.delete(this.#name);
+    }
   }
 
   silence(warning: Warning): void {
     if (this.#warning) this.#warning.isCurrent = false;
     this.#warning = warning;
     this.#alarm.clear();
+  }
+
+  #hasOverdueWait(): boolean {
+    const now = clock.now();
+    for (const { since, ttl } of this.#waits) {
+      if (since + ttl <= now) return true;
+    }
+    return false;
   }
 
   #sleep(until: Instant): void {

@@ -69,6 +69,19 @@ test("a wait in a local queue that moves names this process", () =>
     assert.match(warnings[0].text, /"job" after 6 s: it is held by this process \(token \d+\)$/);
   }));
 
+test("a lock that is never without waiters gets a warning each time that it is stuck", () =>
+  withWarnings(async ({ manager, warnings }) => {
+    const locks = manager();
+    let turn = 0;
+    const work = () => sleep([0, 30].includes(turn++) ? 2 * TTL : 50);
+    async function loop() {
+      while (turn < 60) await locks.request("job", work);
+    }
+    await Promise.all([loop(), loop(), loop()]);
+
+    assert.equal(warnings.length, 2);
+  }));
+
 test("each waiter is measured by its own TTL and its own start", () =>
   withWarnings(async ({ manager, warnings }) => {
     const lease = await manager().acquire("job");
