@@ -109,7 +109,7 @@ def test_a_renewed_lease_names_its_holder_and_its_grant(server: Any) -> None:
             (holder,) = store.status("long").holders
             assert (holder.host, holder.token) == (socket.gethostname(), lease.token)
             assert before <= holder.since <= after
-    assert server.records() == 0
+        eventually(lambda: server.records() == 0)
 
 
 def test_readers_permits_and_leaders_are_recorded(server: Any) -> None:
@@ -189,6 +189,16 @@ def test_a_locked_table_costs_only_the_record(own_postgres: OwnPostgres) -> None
 
         migration.rollback()
         eventually(lambda: own_postgres.records() == MAX_RECORDED)
+
+
+def test_a_long_wait_does_not_wait_for_the_locked_table(own_postgres: OwnPostgres) -> None:
+    url = own_postgres.url
+    with tenure.connect(url) as store, store.lock("lock") as lease, psycopg.connect(url) as other:
+        other.execute("LOCK TABLE tenure_v1_holder")
+        with script("store.lock(name, ttl=6).acquire()", url, "lock") as waiter:
+            warning = next(line for line in waiter.stderr if "still waiting" in line)
+        other.rollback()
+    assert f"token {lease.token}" in warning
 
 
 @pytest.mark.parametrize("obstacle", ["table", "permission"])

@@ -26,8 +26,12 @@ CROWD = """
         names = [f"{name}:{n % locks}" for n in range(10_000)]
         for each in set(names):
             await store.lock(each, ttl=3600).acquire_async()
-        waits = [store.lock(each, ttl=3, timeout=8).acquire_async() for each in names]
-        await asyncio.gather(*waits, return_exceptions=True)
+        waits = [asyncio.ensure_future(store.lock(each, ttl=3).acquire_async()) for each in names]
+        await asyncio.to_thread(input)
+        # The last waits become overdue too.
+        await asyncio.sleep(4)
+        for wait in waits:
+            wait.cancel()
     asyncio.run(main())
 """
 
@@ -58,9 +62,18 @@ def test_two_services_that_wait_for_each_other_name_each_other(
 @pytest.mark.parametrize(("locks", "warnings"), [(1, 1), (10_000, 10)])
 def test_10000_waiters_log_a_few_lines(name: str, locks: int, warnings: int) -> None:
     with script(CROWD, f"memory://{name}", name, f"locks = {locks}") as process:
-        _, errors = process.communicate(timeout=4 * TIMEOUT)
-    assert process.returncode == 0, errors
-    assert errors.count(WARNING) == warnings
+        for _ in range(warnings):
+            next_warning(process)
+        print(file=process.stdin, flush=True)
+        errors = process.stderr.read()
+        assert process.wait(TIMEOUT) == 0, errors
+    assert WARNING not in errors
+
+
+def test_a_waiting_writer_is_not_its_own_obstacle(postgres_url: str, name: str) -> None:
+    writer = script("store.rwlock(name, ttl=3).write.acquire()", postgres_url, name)
+    with tenure.connect(postgres_url) as store, store.rwlock(name).read, writer as process:
+        assert "a writer is waiting" not in next_warning(process)
 
 
 @pytest.mark.parametrize(

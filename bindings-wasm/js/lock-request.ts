@@ -220,8 +220,8 @@ export class LockRequest implements Listener, Part {
   #startHolderRecord(): HolderRecord | undefined {
     const { shared, name, role } = this.#plan;
     const token = this.#lease!.grantedToken;
-    const grants = [{ name, nonce: this.#nonce, token, isShared: Boolean(role.shared) }];
-    if (role.permit) grants.push({ ...role.permit.slotOf(token), isShared: false });
+    const grants = [{ name, nonce: this.#nonce, token }];
+    if (role.permit) grants.push(role.permit.slotOf(token));
 
     const isFailing = () => this.#driver.lastError !== undefined;
     return holdersOf(shared.store)?.record?.({ grants, grantedAt: this.#grantedAt, owner: this.#owner, isFailing });

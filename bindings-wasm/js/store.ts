@@ -160,7 +160,6 @@ export interface Grant {
   readonly name: string;
   readonly nonce: Nonce;
   readonly token: Token;
-  readonly isShared: boolean;
 }
 
 /** Neither method waits or fails. @internal */

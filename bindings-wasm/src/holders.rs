@@ -6,7 +6,7 @@ use alloc::{
 };
 
 use tenure_core::Token;
-use tenure_dialects::{postgres::holder_blocks, sql::Key};
+use tenure_dialects::{postgres::default_record, sql::Key};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -16,7 +16,7 @@ use crate::js::{
 
 js_struct! {
     struct PostgresHolder: FromJs {
-        name: String, token: Token, is_shared: bool, record: Option<String>
+        name: String, token: Token, record: Option<String>
     }
 }
 
@@ -24,17 +24,17 @@ js_struct! {
 #[wasm_bindgen]
 pub fn postgres_holder_changes(holders: &JsValue) -> Result<JsValue, JsValue> {
     let holders = Vec::<PostgresHolder>::from_js(holders)?;
-    let changes = holders.iter().map(|holder| holder_blocks::Change {
+    let changes = holders.iter().map(|holder| default_record::Change {
         key: Key::of(holder.name.as_bytes()),
         token: holder.token,
-        is_shared: holder.is_shared,
-        record: holder.record.as_ref().map(String::as_bytes),
+        record: holder.record.as_deref().unwrap_or_default().as_bytes(),
     });
-    Ok(holder_blocks::Changes(&changes.collect::<Vec<_>>()).to_string().to_js())
+    let changes: Vec<_> = changes.collect();
+    Ok(default_record::Changes { changes: &changes, owns_connection: false }.to_string().to_js())
 }
 
 /// Returns the statement that reads a lock's records, or the query that must pass before it.
 #[wasm_bindgen]
 pub fn postgres_holder_read(is_probe: bool) -> JsValue {
-    String::from(if is_probe { holder_blocks::BEFORE_READ } else { holder_blocks::READ }).to_js()
+    String::from(if is_probe { default_record::BEFORE_READ } else { default_record::READ }).to_js()
 }

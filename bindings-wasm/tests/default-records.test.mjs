@@ -108,7 +108,7 @@ for (const [title, [store, count]] of Object.entries(stores)) {
 
       await Promise.all(leases.map((lease) => lease.release()));
       await locks.close();
-      assert.equal(await count(), 0);
+      await until(async () => (await count()) === 0);
     });
 
     test("a long wait names the recorded holder, on one line", limit, async (t) => {
@@ -342,9 +342,74 @@ for (const title of ["a pool of one", "a single client", "postgres.js"]) {
     const next = new LockManager(store, strict);
     await next.request("early", () => pass().then(() => recorded(store, "early")));
     await next.close();
-    assert.equal(await inTable(), 0);
+    await until(async () => (await inTable()) === 0);
   });
 }
+
+test("close gives up a deletion that is not answered", limit, async (t) => {
+  const own = new pg.Pool({ connectionString: database.url, max: 2 });
+  const locks = new LockManager(postgres(own, quiet), { ...strict, onError() {} });
+  await locks.acquire("unanswered");
+  const pass = timeOf(t);
+  await pass();
+  await until(async () => (await inTable()) === 1);
+
+  // The deletion waits for a connection, and must not be sent when one is free again.
+  const taken = [await own.connect(), await own.connect()];
+  const closing = locks.close();
+  await pass(2_000);
+  await closing;
+  for (const client of taken) client.release();
+  await until(() => own.waitingCount === 0 && own.idleCount === 2);
+
+  assert.equal(await inTable(), 1);
+  await own.end();
+  await operator.query("TRUNCATE tenure_v1_holder");
+});
+
+test("a record that lands in the application's transaction does not abort it", limit, async (t) => {
+  const client = new pg.Client(database.url);
+  await client.connect();
+  t.after(() => client.end());
+
+  let hasLanded = false;
+  async function query(text, values) {
+    if (hasLanded || !text.includes("INSERT INTO tenure_v1_holder")) return client.query(text, values);
+    await client.query("BEGIN READ ONLY");
+    const result = await client.query(text, values).catch((error) => error);
+    const { command } = await client.query("COMMIT");
+    hasLanded = command;
+    return result;
+  }
+  const lease = await new LockManager(postgres({ query }, quiet), strict).acquire("lands");
+  await timeOf(t)();
+  await until(() => hasLanded);
+
+  assert.equal(hasLanded, "COMMIT");
+  await lease.release();
+});
+
+test("a reader's record removes those of readers that have ended, and no other", limit, async (t) => {
+  const pass = timeOf(t);
+  const [store] = stores["a pool of one"];
+  const locks = new LockManager(store, strict);
+  const crashed = await locks.acquire("readers", { mode: "shared", identify: false });
+  await crashed.release();
+  await operator.query(
+    "INSERT INTO tenure_v1_holder (key, kind, token, info) VALUES (sha256('readers'), 'lease', 1, 'x')",
+  );
+
+  const leases = [
+    await locks.acquire("readers", { mode: "shared" }),
+    await locks.acquire("readers", { mode: "shared" }),
+  ];
+  await pass();
+  await until(async () => (await status(store, "readers")).holders.every((holder) => holder.pid === pid));
+  assert.equal(await inTable(), 2);
+
+  await Promise.all(leases.map((lease) => lease.release()));
+  await until(async () => (await inTable()) === 0);
+});
 
 test("a missing table or permission costs only the record", limit, async (t) => {
   const pass = timeOf(t);

@@ -15,6 +15,11 @@ pub trait DefaultRecords: Send + Sync {
 
     /// Erases the records of `grants`, with one request if the store can.
     fn erase<'a>(&'a self, grants: &'a [RecordedGrant]) -> AdminFuture<'a, ()>;
+
+    /// Fails at once if reading a lock's status would wait for the records, and renewals with it.
+    fn check_readable(&self) -> AdminFuture<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// A record to write.

@@ -92,7 +92,7 @@ class Busy(TenureError):
     """The name of the lock that was held. Of a multi-lock, it is that member."""
 
     holder_token: Optional[int] = None
-    """The holder's fencing token, if the store reported it. Readers and permits have none here."""
+    """The holder's fencing token, if the store reported it. Readers and permits may have none."""
 
 
 class AlreadyDone(TenureError):

@@ -1,6 +1,7 @@
 // Records who holds a lease once it has been renewed, and describes a lock's holder to those who wait for it.
+import { whenAborted } from "../abort.js";
 import { clock } from "../clock.js";
-import { askDirectly } from "../direct-request.js";
+import { DIRECT_TIMEOUT, askDirectly } from "../direct-request.js";
 import { printable } from "../errors.js";
 import { decodeRecord, encodeRecord, hostName } from "../holder-text.js";
 import type { Grant, HolderRecord, Holders, RenewedLease, Store } from "../store.js";
@@ -11,8 +12,8 @@ import { isNode } from "./builtin.js";
 export interface HolderBackend {
   /** Whether a record expires, and so has to be written again. */
   readonly expires?: boolean;
-  /** Stores the record of some grants, or else deletes theirs. It sends one request at a time, each with a timeout. */
-  write(grants: readonly Grant[], record?: string): Promise<unknown>;
+  /** Stores the record of some grants, or else deletes theirs. */
+  write(grants: readonly Grant[], record: string | undefined, signal: AbortSignal): Promise<unknown>;
   /** Returns the token and the record of each holder that has one. */
   read(name: string, signal: AbortSignal): Promise<string[][]>;
 }
@@ -25,35 +26,41 @@ const REFRESH: Micros = 30_000_000;
 
 let recordCount = 0;
 
-/** The latest write. Each waits for the one before, so that a renewal never finds more than one ahead of it. */
-let lastWrite: Promise<unknown> = Promise.resolve();
+/** What the records of one store share. */
+interface Records {
+  readonly backend: HolderBackend;
+  /** Those that wait for their deletion. */
+  readonly ended: Set<LeaseRecord>;
+  /** Each write waits for the one before, so that a renewal never finds more than one ahead of it. */
+  lastWrite: Promise<unknown>;
+}
 
 /** Returns `undefined` outside Node. A bundler may give a page a `process`, and Electron gives it a real one. @internal */
 export function holdersIn(backend: HolderBackend, beside: Store["ask"]): Holders | undefined {
   if (!isNode() || !process.versions?.node || globalThis.document) return undefined;
-  const ended = new Set<LeaseRecord>();
+  const records: Records = { backend, ended: new Set(), lastWrite: Promise.resolve() };
   return {
     beside,
-    record: (lease) => (recordCount < MAX_RECORDS ? new LeaseRecord(backend, ended, lease) : undefined),
+    record: (lease) => (recordCount < MAX_RECORDS ? new LeaseRecord(records, lease) : undefined),
     describe: async (name) => describe(await askDirectly((signal) => backend.read(name, signal))),
   };
 }
 
 class LeaseRecord implements HolderRecord {
-  readonly #backend: HolderBackend;
-  /** The store's records that wait for their deletion. */
-  readonly #ended: Set<LeaseRecord>;
+  readonly #store: Records;
   readonly #lease: RenewedLease;
   readonly #text: string;
   /** A renewal writes it from then on. */
   #due: Instant = 0;
   #mayExist = false;
   #hasEnded = false;
+  #isStopped = false;
+  /** Of the latest request for this record. */
+  #request: AbortController | undefined;
 
-  constructor(backend: HolderBackend, ended: Set<LeaseRecord>, lease: RenewedLease) {
+  constructor(store: Records, lease: RenewedLease) {
     const since = Math.round(Date.now() - (clock.now() - lease.grantedAt) / 1_000);
-    this.#backend = backend;
-    this.#ended = ended;
+    this.#store = store;
     this.#lease = lease;
     this.#text = encodeRecord(hostName(), process.pid, undefined, since);
 
@@ -65,7 +72,7 @@ class LeaseRecord implements HolderRecord {
     if (clock.now() < this.#due) return;
     this.#due = Infinity;
 
-    lastWrite = lastWrite.then(async () => {
+    this.#store.lastWrite = this.#store.lastWrite.then(async () => {
       if (this.#hasEnded) return;
       this.#mayExist = true;
       const isWritten = await this.#write([this], this.#text);
@@ -73,18 +80,18 @@ class LeaseRecord implements HolderRecord {
       const now = clock.now();
       // The pauses between failures grow with the age of the lease.
       if (!isWritten) this.#due = now + Math.min((now - this.#lease.grantedAt) / 2, REFRESH);
-      else if (this.#backend.expires) this.#due = now + REFRESH;
+      else if (this.#store.backend.expires) this.#due = now + REFRESH;
     });
   }
 
   /** Records that end together are deleted together, because the application may close its client next. */
   end(): void {
     this.#hasEnded = true;
-    this.#ended.add(this);
+    this.#store.ended.add(this);
 
-    lastWrite = lastWrite.then(async () => {
-      const records = [...this.#ended];
-      this.#ended.clear();
+    this.#store.lastWrite = this.#store.lastWrite.then(async () => {
+      const records = [...this.#store.ended];
+      this.#store.ended.clear();
       await this.#write(records.filter((record) => record.#mayExist));
 
       recordCount -= records.length;
@@ -92,15 +99,31 @@ class LeaseRecord implements HolderRecord {
     });
   }
 
+  /** `close` has waited long enough. A request to a silent server would keep its client from ending. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#request?.abort();
+  }
+
   /** Never rejects. It spares a store that fails, whose timeouts would hold up all other records and the exit. */
   async #write(records: LeaseRecord[], text?: string): Promise<boolean> {
-    const grants = records.flatMap((record) => (record.#lease.isFailing() ? [] : record.#lease.grants));
-    if (grants.length === 0) return false;
+    const wanted = records.filter((record) => !record.#isStopped && !record.#lease.isFailing());
+    if (wanted.length === 0) return false;
 
-    return this.#backend.write(grants, text).then(
-      () => true,
-      () => false,
-    );
+    const request = new AbortController();
+    const timeout = AbortSignal.timeout(DIRECT_TIMEOUT);
+    const unlink = whenAborted(timeout, () => request.abort(timeout.reason));
+    for (const record of wanted) record.#request = request;
+
+    try {
+      const grants = wanted.flatMap((record) => record.#lease.grants);
+      await this.#store.backend.write(grants, text, request.signal);
+      return true;
+    } catch {
+      return false;
+    } finally {
+      unlink();
+    }
   }
 }
 

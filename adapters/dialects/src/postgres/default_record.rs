@@ -1,11 +1,12 @@
-//! Writes and erases the holder records that long leases keep by default.
+//! Writes, erases and reads the holder records that long leases keep by default.
 //!
-//! These queries share a connection with renewals, so they wait for no lock and for no disk. A plain
-//! statement locks its tables before it can set a timeout, so each is a `DO` block. That takes no
-//! parameters, and its text therefore has only numbers and hexadecimal digits from outside.
+//! These queries share a connection with renewals, so they wait for no lock. An ordinary statement
+//! waits for a [locked table](super::table_lock) before any part of it runs. A `DO` block can take that
+//! lock with `NOWAIT`, but has no parameters, so its values are written as decimal or hexadecimal digits.
 //!
-//! Send them outside a transaction, because their settings last until that ends. A missing table or
-//! permission is no error, so that it does not fill the server's log.
+//! On the application's connection, a block may turn out to have run inside the application's
+//! transaction. So it fails only if it has a transaction of its own, which a simple query can tell by
+//! its start time.
 //!
 //! This module is for Tenure's own clients, and may change in any release.
 
@@ -13,84 +14,88 @@ use core::fmt;
 
 use tenure_core::Token;
 
+use super::routing::on_primary;
 use crate::sql::Key;
 
-const BEGIN: &str = "DO $$ BEGIN SET LOCAL lock_timeout = 1; SET LOCAL synchronous_commit = off;";
-const UNLESS_UNAVAILABLE: &str =
-    "EXCEPTION WHEN undefined_table OR undefined_column OR insufficient_privilege THEN NULL;";
+/// Fails at once if [`READ`] would wait or fail. Its SQLSTATE is always that of a locked table, after
+/// which clients keep their connection.
+pub const BEFORE_READ: &str = "DO $$ BEGIN \
+    LOCK tenure_v1_lease, tenure_v1_holder IN ACCESS SHARE MODE NOWAIT; \
+    EXCEPTION WHEN OTHERS THEN \
+    IF now() = statement_timestamp() THEN RAISE lock_not_available USING MESSAGE = SQLERRM; END IF; \
+    END $$";
 
-/// The grant that a record belongs to.
-pub type Grant = (Key, Token);
+/// Returns the token and the record, as text, of each recorded holder of the lock whose hexadecimal
+/// [`Key`] is `$1`.
+pub const READ: &str = on_primary!(
+    "SELECT holder.token::text, encode(info, 'escape') ",
+    "FROM tenure_v1_lease AS lease JOIN tenure_v1_holder AS holder USING (key) ",
+    "WHERE key = decode($1, 'hex') AND kind = 'lease' AND expires_at > clock_timestamp() ",
+    "AND CASE nonce WHEN 'tenure:1:readers' THEN strpos(readers::text, ':' || holder.token || ':') > 0 ",
+    "ELSE holder.token = lease.token END",
+);
 
-/// Returns the query that records each of `grants` that has no record, with the text at the same
-/// position of `texts`. It also deletes what the locks' earlier holders have left, as after a crash.
-/// There must be at least one grant.
-#[must_use]
-pub fn write<'a, T: AsRef<[u8]>>(grants: &'a [Grant], texts: &'a [T]) -> impl fmt::Display {
-    Write { grants, texts }
+/// The new record of one grant, or the deletion of its record.
+///
+/// Either also deletes what the lock's earlier holders have left, as after a crash. An earlier grant
+/// has ended unless it is in the lock's list of readers.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "the clients of the same release build it")]
+pub struct Change<'a> {
+    /// The lock.
+    pub key: Key,
+    /// The grant.
+    pub token: Token,
+    /// The new record. It is empty for a deletion.
+    pub record: &'a [u8],
 }
 
-/// Returns the query that deletes the records of `grants`, which must not be empty.
-#[must_use]
-pub fn erase(grants: &[Grant]) -> impl fmt::Display {
-    Erase(grants)
+/// The query that makes some changes. `Display` gives its text.
+///
+/// It fails at once if a table is locked, so that the client can try again. After any other error it
+/// only does nothing, so that a missing table or permission does not fill the server's log.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "the clients of the same release build it")]
+pub struct Changes<'a> {
+    /// There must be at least one.
+    pub changes: &'a [Change<'a>],
+    /// Whether no other code uses the connection. The commit then does not wait for the disk, because
+    /// a lost record does no harm. An application's transaction must never get that setting.
+    pub owns_connection: bool,
 }
 
-struct Write<'a, T> {
-    grants: &'a [Grant],
-    texts: &'a [T],
-}
-
-impl<T: AsRef<[u8]>> fmt::Display for Write<'_, T> {
+impl fmt::Display for Changes<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{BEGIN} BEGIN INSERT INTO tenure_v1_holder (key, kind, token, info) VALUES ")?;
-        for (position, ((lock, token), text)) in self.grants.iter().zip(self.texts).enumerate() {
-            write!(f, "{}(decode('{lock}', 'hex'), 'lease', {token}, decode('", comma(position))?;
-            for byte in text.as_ref() {
+        f.write_str("DO $$ DECLARE k bytea; t bigint; i bytea; BEGIN ")?;
+        if self.owns_connection {
+            f.write_str("SET LOCAL synchronous_commit = off; ")?;
+        }
+        f.write_str(
+            "LOCK tenure_v1_holder IN ROW EXCLUSIVE MODE NOWAIT; \
+             LOCK tenure_v1_lease IN ACCESS SHARE MODE NOWAIT; \
+             FOR k, t, i IN VALUES ",
+        )?;
+
+        let mut separator = "";
+        for Change { key, token, record } in self.changes {
+            write!(f, "{separator}(decode('{key}', 'hex'), {}, decode('", token.get())?;
+            for byte in *record {
                 write!(f, "{byte:02x}")?;
             }
             f.write_str("', 'hex'))")?;
+            separator = ", ";
         }
-        write!(f, " ON CONFLICT DO NOTHING; {UNLESS_UNAVAILABLE} END; ")?;
 
-        // An earlier grant has ended unless it is in the lock's reader list.
-        write!(
-            f,
-            "BEGIN DELETE FROM tenure_v1_holder AS holder USING (VALUES {}) AS later (key, token) \
-             WHERE holder.key = later.key AND kind = 'lease' AND holder.token < later.token \
-             AND NOT EXISTS (SELECT FROM tenure_v1_lease AS lease WHERE lease.key = holder.key \
-             AND nonce = 'tenure:1:readers' AND strpos(readers, ':' || holder.token || ':') > 0); \
-             {UNLESS_UNAVAILABLE} WHEN lock_not_available THEN NULL; END; END $$",
-            Rows(self.grants)
+        f.write_str(
+            " LOOP DELETE FROM tenure_v1_holder WHERE ctid = ANY (ARRAY(\
+             SELECT ctid FROM tenure_v1_holder AS holder WHERE key = k AND kind = 'lease' \
+             AND (token = t OR token < t AND NOT EXISTS (SELECT FROM tenure_v1_lease WHERE key = k \
+             AND nonce = 'tenure:1:readers' AND strpos(readers::text, ':' || holder.token || ':') > 0)) \
+             FOR UPDATE SKIP LOCKED)); \
+             INSERT INTO tenure_v1_holder (key, kind, token, info) SELECT k, 'lease', t, i \
+             WHERE i <> '' ON CONFLICT DO NOTHING; END LOOP; \
+             EXCEPTION WHEN lock_not_available THEN \
+             IF now() = statement_timestamp() THEN RAISE; END IF; WHEN OTHERS THEN END $$",
         )
     }
-}
-
-struct Erase<'a>(&'a [Grant]);
-
-impl fmt::Display for Erase<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{BEGIN} DELETE FROM tenure_v1_holder WHERE kind = 'lease' AND (key, token) IN ({}); \
-             {UNLESS_UNAVAILABLE} END $$",
-            Rows(self.0)
-        )
-    }
-}
-
-/// Displays grants as a list of rows.
-struct Rows<'a>(&'a [Grant]);
-
-impl fmt::Display for Rows<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (position, (lock, token)) in self.0.iter().enumerate() {
-            write!(f, "{}(decode('{lock}', 'hex'), {token})", comma(position))?;
-        }
-        Ok(())
-    }
-}
-
-const fn comma(position: usize) -> &'static str {
-    if position == 0 { "" } else { ", " }
 }

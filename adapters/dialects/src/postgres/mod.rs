@@ -76,8 +76,6 @@ pub mod batches;
 pub mod default_record;
 mod error_codes;
 pub mod fence;
-#[doc(hidden)]
-pub mod holder_blocks;
 mod layout;
 pub mod leader;
 pub mod lease;

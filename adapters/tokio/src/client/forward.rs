@@ -301,6 +301,12 @@ impl DefaultRecords for Connection {
             supported(store.admin().and_then(Admin::default_records))?.erase(&grants).await
         }))
     }
+
+    fn check_readable(&self) -> AdminFuture<'_, ()> {
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin().and_then(Admin::default_records))?.check_readable().await
+        }))
+    }
 }
 
 fn supported<T>(feature: Option<T>) -> Result<T, StoreError> {

@@ -6,14 +6,20 @@
 mod sender;
 
 use std::{
+    pin::pin,
     sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
+use futures_util::future::{Either, select};
 use tenure_core::{Instant, Nonce, Token};
 use tenure_store::{DefaultRecords, HolderRecord, Store};
 use tenure_support::locked;
-use tokio::{runtime::Handle, sync::mpsc};
+use tokio::{
+    runtime::Handle,
+    sync::{mpsc, oneshot},
+    time::timeout,
+};
 
 use self::sender::Sender;
 use crate::{
@@ -27,22 +33,27 @@ use crate::{
 /// leases would multiply the store's work.
 const MAX_RECORDED: usize = 64;
 
+/// The longest pause between two attempts to write a record.
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+
+/// How long a record can delay a close or an exit. One that is left behind is never shown.
+const LONGEST_DELAY: Duration = Duration::from_secs(2);
+
 /// One entry for each recorded lease. It can be upgraded until that lease's task has ended.
 static PLACES: PerProcess<Mutex<Vec<Weak<Place>>>> = PerProcess::new();
 
 /// A lease's handle to its record. Dropping it erases the record in the background.
 pub(crate) struct DefaultRecord {
     lock: Arc<LockContext>,
-    task: mpsc::UnboundedSender<Message>,
+    /// Has a message for each renewal, and closes at the end of the lease.
+    renewals: mpsc::UnboundedSender<()>,
+    end: Option<oneshot::Sender<Delays>>,
 }
 
-enum Message {
-    Renewed,
-    /// The lease has ended. Closing the store and exiting wait until these guards are dropped.
-    Ended {
-        _close: DelayClose,
-        _exit: Option<PendingRelease>,
-    },
+/// Closing the store and exiting wait until this is dropped.
+struct Delays {
+    _close: DelayClose,
+    _exit: Option<PendingRelease>,
 }
 
 /// One of the [`MAX_RECORDED`] places.
@@ -82,20 +93,23 @@ impl DefaultRecord {
         let records = lock.grants(nonce, token).into_iter().map(record).collect();
 
         let keeper = Keeper { lock: Arc::clone(lock), records, place };
-        let (task, messages) = mpsc::unbounded_channel();
-        runtime.spawn(keeper.run(messages));
-        Some(Box::new(Self { lock: Arc::clone(lock), task }))
+        let (renewals, renewed) = mpsc::unbounded_channel();
+        let (end, ended) = oneshot::channel();
+        runtime.spawn(delay_exit(keeper.run(renewed), ended));
+        Some(Box::new(Self { lock: Arc::clone(lock), renewals, end: Some(end) }))
     }
 
     /// Reports a later renewal, at which the record is written again if that is necessary.
     pub(crate) fn renewed(&self) {
-        drop(self.task.send(Message::Renewed));
+        // The task may have ended with its runtime.
+        let _ = self.renewals.send(());
     }
 }
 
 impl Drop for DefaultRecord {
     fn drop(&mut self) {
-        drop(self.task.send(Message::Ended {
+        let Some(end) = self.end.take() else { return };
+        drop(end.send(Delays {
             _close: DelayClose::of(&self.lock.store),
             _exit: self.lock.background.then(PendingRelease::begin),
         }));
@@ -120,34 +134,45 @@ impl Place {
 }
 
 impl Keeper {
-    async fn run(self, mut messages: mpsc::UnboundedReceiver<Message>) {
+    async fn run(self, mut renewals: mpsc::UnboundedReceiver<()>) {
         let Some(store) = records_of(&*self.lock.store) else { return };
-        let mut due = self.write(store).await;
+        let began = self.lock.now();
+        let mut due = self.write(store, began).await;
 
-        let _delays = loop {
-            match messages.recv().await {
-                Some(Message::Renewed) if self.lock.now() >= due && !messages.is_closed() => {
-                    due = self.write(store).await;
-                }
-                Some(Message::Renewed) => {}
-                ended => break ended,
+        while renewals.recv().await.is_some() {
+            if self.lock.now() >= due && !renewals.is_closed() {
+                due = self.write(store, began).await;
             }
-        };
+        }
 
         let grants = self.records.into_iter().map(|record| record.grant);
         self.place.sender.erase(store, grants).await;
     }
 
-    /// Writes the record, and returns when the next write is due.
-    async fn write(&self, store: &dyn DefaultRecords) -> Instant {
+    /// Writes the record, and returns when the next write is due. The first one `began` earlier.
+    async fn write(&self, store: &dyn DefaultRecords, began: Instant) -> Instant {
         let now = self.lock.now();
-        match self.place.sender.write(store, &self.records).await {
-            Ok(refresh) => refresh.and_then(|it| now.checked_add(it)).unwrap_or(Instant::NEVER),
+        let pause = match self.place.sender.write(store, &self.records).await {
+            Ok(refresh) => refresh,
             Err(error) => {
                 tracing::debug!(lock = %self.lock.name, %error, "the holder was not recorded");
-                if is_permanent(&error) { Instant::NEVER } else { now }
+                // The pauses double, because the server may log each failure.
+                let pause = now.saturating_since(began).min(LONGEST_PAUSE);
+                (!is_permanent(&error)).then_some(pause)
             }
-        }
+        };
+        pause.and_then(|it| now.checked_add(it)).unwrap_or(Instant::NEVER)
+    }
+}
+
+/// Runs a record's `task`. Once its lease has `ended`, closing and exiting wait for it briefly.
+async fn delay_exit(task: impl Future<Output = ()>, ended: oneshot::Receiver<Delays>) {
+    let mut task = pin!(task);
+    let Either::Left((delays, _)) = select(ended, &mut task).await else { return };
+
+    if timeout(LONGEST_DELAY, &mut task).await.is_err() {
+        drop(delays);
+        task.await;
     }
 }
 

@@ -13,6 +13,9 @@ use tokio::{
 /// How long a write waits for the records of leases that are renewed at about the same time.
 const GATHER: Duration = Duration::from_millis(50);
 
+/// The pause before the one retry of an erasure, which may have met a short lock on the table.
+const ERASE_AGAIN: Duration = Duration::from_millis(500);
+
 /// After how long a write must be repeated, if at all.
 type Written = Result<Option<Duration>, StoreError>;
 
@@ -67,11 +70,16 @@ impl Sender {
 
         // Leases are released in batches, whose other members can then join. An exit may be waiting.
         yield_now().await;
-        let _turn = self.turn.lock().await;
+        let turn = self.turn.lock().await;
         let ended = mem::take(&mut *locked(&self.ended));
-        if !ended.is_empty()
-            && let Err(error) = store.erase(&ended).await
-        {
+        if ended.is_empty() || store.erase(&ended).await.is_ok() {
+            return;
+        }
+        drop(turn);
+
+        sleep(ERASE_AGAIN).await;
+        let _turn = self.turn.lock().await;
+        if let Err(error) = store.erase(&ended).await {
             tracing::debug!(count = ended.len(), %error, "holders' records were not erased");
         }
     }

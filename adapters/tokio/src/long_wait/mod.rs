@@ -14,6 +14,7 @@ use tenure_core::Wait;
 use tokio::runtime::Handle;
 use tracing::Level;
 
+pub(crate) use self::warning::Wanted;
 use self::{overdue::Waiter, waits::Registration};
 use crate::{context::LockContext, process::thread};
 
@@ -54,9 +55,9 @@ impl LongWait {
         Some(Self { _registration: registration, waiter })
     }
 
-    /// Notes which member a multi-lock waits for now, and whether that is a permit.
-    pub(crate) fn waits_for(&self, lock: &Arc<LockContext>, is_permit: bool) {
-        self.waiter.waits_for(lock, is_permit);
+    /// Notes which member a multi-lock waits for now.
+    pub(crate) fn waits_for(&self, lock: &Arc<LockContext>, wanted: Wanted) {
+        self.waiter.waits_for(lock, wanted);
     }
 }
 

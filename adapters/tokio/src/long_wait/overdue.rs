@@ -15,7 +15,7 @@ use tokio::{spawn, time::sleep};
 
 use super::{
     allowance::{Allowance, Verdict, WINDOW},
-    warning,
+    warning::{self, Wanted},
 };
 use crate::{
     contention::{Key, Registered, Registry},
@@ -34,21 +34,21 @@ pub(super) struct Waiter {
 
 struct State {
     lock: Arc<LockContext>,
-    is_permit: bool,
+    wanted: Wanted,
     /// Keeps the lock's other waiters silent, once this one is overdue.
     crowd: Option<Arc<Registered<AtomicBool>>>,
 }
 
 impl Waiter {
     pub(super) fn new(lock: &Arc<LockContext>) -> Self {
-        let state = State { lock: Arc::clone(lock), is_permit: false, crowd: None };
+        let state = State { lock: Arc::clone(lock), wanted: Wanted::Exclusive, crowd: None };
         Self { state: Mutex::new(state) }
     }
 
-    pub(super) fn waits_for(&self, lock: &Arc<LockContext>, is_permit: bool) {
+    pub(super) fn waits_for(&self, lock: &Arc<LockContext>, wanted: Wanted) {
         let mut state = locked(&self.state);
         state.lock = Arc::clone(lock);
-        state.is_permit = is_permit;
+        state.wanted = wanted;
     }
 
     /// Starts the warning, unless it is left out. It must be called within a runtime.
@@ -63,7 +63,7 @@ impl Waiter {
 
         let verdict = locked(ALLOWANCE.get()).ask(SystemClock::default().now());
         match verdict {
-            Verdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.is_permit))),
+            Verdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.wanted))),
             Verdict::FirstLeftOut => drop(spawn(report_left_out())),
             Verdict::LeftOut => {}
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tenure_core::{Nonce, Role};
-use tenure_store::{Grant, LockStatus, StoreError};
+use tenure_store::{Admin, Grant, LockStatus, StoreError};
 use tokio::time::timeout;
 
 use crate::{
@@ -16,9 +16,17 @@ use crate::{
 /// The target of the events, by which an application can filter them.
 pub(super) const TARGET: &str = "tenure::long_wait";
 
+/// What a request waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    Exclusive,
+    Shared,
+    Permit,
+}
+
 /// Reads who holds `lock`, and logs the warning.
-pub(super) async fn log(lock: Arc<LockContext>, is_permit: bool) {
-    let read = timeout(lock.config.attempt_timeout(), read_status(&lock, is_permit)).await;
+pub(super) async fn log(lock: Arc<LockContext>, wanted: Wanted) {
+    let read = timeout(lock.config.attempt_timeout(), read_status(&lock, wanted)).await;
     let holder = match read.unwrap_or_else(|_| Err(store_call::timed_out())) {
         Ok(status) => describe(&status),
         Err(error) => format!("unknown: {error}"),
@@ -35,9 +43,20 @@ pub(super) fn log_left_out(count: u64) {
     tracing::warn!(target: TARGET, count, "further long waits were not logged");
 }
 
-async fn read_status(lock: &LockContext, is_permit: bool) -> Result<LockStatus, StoreError> {
-    let of_name = status(&*lock.store, &lock.name).await?;
-    if is_permit && !of_name.is_held() {
+async fn read_status(lock: &LockContext, wanted: Wanted) -> Result<LockStatus, StoreError> {
+    let records = lock.store.admin().and_then(Admin::default_records);
+    if let Some(records) = records
+        && records.check_readable().await.is_err()
+    {
+        return Ok(LockStatus::new(lock.name.clone(), lock.store.inspect(&lock.name).await?));
+    }
+
+    let mut of_name = status(&*lock.store, &lock.name).await?;
+    if wanted == Wanted::Exclusive {
+        // That writer may be this waiter.
+        of_name.waiting_writer = None;
+    }
+    if wanted == Wanted::Permit && !of_name.is_held() {
         // Permits that are only slots do not hold the name.
         return status(&*lock.store, &derived_name(&lock.name, Role::Slot(0))).await;
     }

@@ -12,6 +12,7 @@ use crate::{
     context::{LockContext, Options},
     error::{AcquireError, LockError},
     lock::Lock,
+    long_wait::Wanted,
 };
 
 /// One name of a [`MultiLock`](crate::MultiLock), and the mode in which it is acquired.
@@ -112,8 +113,14 @@ impl Member {
         matches!(*self.steps, [Step::Exclusive(_) | Step::Writer { .. }])
     }
 
-    pub(super) fn is_permit(&self) -> bool {
-        matches!(self.steps.first(), Some(Step::Slot(_)))
+    pub(super) fn wanted(&self) -> Wanted {
+        if self.is_exclusive() {
+            Wanted::Exclusive
+        } else if matches!(self.steps.first(), Some(Step::Slot(_))) {
+            Wanted::Permit
+        } else {
+            Wanted::Shared
+        }
     }
 
     /// Returns whether it is one ordinary lease, whose driver does all the waiting.

@@ -185,7 +185,7 @@ impl MultiLock {
         for &position in self.order.iter() {
             let member = &self.members[position];
             if let Some(long_wait) = long_wait {
-                long_wait.waits_for(member.lock().context(), member.is_permit());
+                long_wait.waits_for(member.lock().context(), member.wanted());
             }
 
             // Waiting for one lease can leave too little time to ask for the next. If that wait

@@ -1,5 +1,4 @@
-// Holders' records in PostgreSQL: see adapters/dialects/src/postgres/holder_blocks.rs.
-import { askDirectly } from "../../direct-request.js";
+// Holders' records in PostgreSQL: see adapters/dialects/src/postgres/default_record.rs.
 import { wasm } from "../../module.js";
 import type { HolderBackend } from "../holders.js";
 import type { Database } from "./database.js";
@@ -7,9 +6,9 @@ import type { Database } from "./database.js";
 /** @internal */
 export function postgresHolders(database: Database): HolderBackend {
   return {
-    async write(grants, record) {
+    write(grants, record, signal) {
       const query = wasm().postgres_holder_changes(grants.map((grant) => ({ ...grant, record })));
-      await askDirectly((signal) => database.withoutProbe(query, [], { signal }));
+      return database.withoutProbe(query, [], { signal });
     },
     async read(name, signal) {
       await database.withoutProbe(wasm().postgres_holder_read(true), [], { signal });

@@ -1,5 +1,4 @@
 // Holders' records in Redis: see adapters/dialects/src/redis/admin.rs.
-import { askDirectly } from "../../direct-request.js";
 import type { HolderBackend } from "../holders.js";
 import type { RedisServer } from "./server.js";
 import type { Answer } from "./transport.js";
@@ -11,11 +10,13 @@ const RECORDED = / (\d+) (tenure:\S+)$/gm;
 export function redisHolders(server: RedisServer): HolderBackend {
   return {
     expires: true,
-    async write(grants, text) {
-      for (const { name, nonce, token } of grants) {
+    // The commands of one call share a round trip.
+    write(grants, text, signal) {
+      const writes = grants.map(({ name, nonce, token }) => {
         const question = { name, nonce, record: text && `${token} ${text}` };
-        await askDirectly((signal) => server.run("redis_admin_record", question, { signal }, { checked: false }));
-      }
+        return server.run("redis_admin_record", question, { signal }, { checked: false });
+      });
+      return Promise.all(writes);
     },
     // The check for readers gets the lock's whole status, so this needs no code of `tenure/admin`.
     async read(name, signal) {
