@@ -15,7 +15,7 @@ use crate::{
     guard::Guard,
     identify::identify,
     local_queue::Acquire,
-    long_wait::{LongWait, Patience},
+    long_wait::{LongWait, WaitWarning},
     request_log::RequestLog,
     warnings,
 };
@@ -175,8 +175,9 @@ impl Lock {
         value: Option<Arc<[u8]>>,
     ) -> Result<Guard, AcquireError> {
         let request = RequestLog::begin(&self.context);
-        let patience = if value.is_some() { Patience::Unlimited } else { Patience::OneTtl };
-        let result = self.acquire_lease(wait, value, patience).await;
+        let wait_warning =
+            if value.is_some() { WaitWarning::Never } else { WaitWarning::AfterOneTtl };
+        let result = self.acquire_lease(wait, value, wait_warning).await;
 
         if let Some(request) = request {
             request.decided(&result);
@@ -192,10 +193,10 @@ impl Lock {
         &self,
         wait: Wait,
         value: Option<Arc<[u8]>>,
-        patience: Patience,
+        wait_warning: WaitWarning,
     ) -> Result<Guard, AcquireError> {
         self.check_name()?;
-        let long_wait = LongWait::watch(&self.context, wait, patience);
+        let long_wait = LongWait::watch(&self.context, wait, wait_warning);
         let span = tracing::debug_span!("acquire", lock = %self.context.name);
         let (driver, token) = match value {
             Some(value) => {

@@ -8,7 +8,7 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     lock::Lock,
-    long_wait::Patience,
+    long_wait::WaitWarning,
     period::{Due, Job, Period, Skip, TurnError},
     sharing::{Member, MultiGuard, MultiLock},
 };
@@ -156,8 +156,9 @@ impl Request {
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<(MultiGuard, Option<Due>), AcquireError>> + Send + use<> {
         let due = self.period.as_ref().map(|job| job.due(timeout));
-        let patience = if due.is_some() { Patience::Unlimited } else { Patience::OneTtl };
-        let acquire = self.locks.begin_with(timeout, patience);
+        let wait_warning =
+            if due.is_some() { WaitWarning::Never } else { WaitWarning::AfterOneTtl };
+        let acquire = self.locks.begin_with(timeout, wait_warning);
         async move {
             let guard = acquire.await?;
             if due.is_some() {

@@ -20,10 +20,10 @@ use crate::{context::LockContext, process::thread};
 
 /// Whether a request warns of a long wait.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Patience {
-    OneTtl,
+pub(crate) enum WaitWarning {
+    AfterOneTtl,
     /// The request waits by design, as a campaign and a job with a period do.
-    Unlimited,
+    Never,
 }
 
 /// A wait that is being timed. Dropping it ends that.
@@ -34,8 +34,12 @@ pub(crate) struct LongWait {
 
 impl LongWait {
     /// Times a wait for `lock`. Returns `None` if it can never cause a warning.
-    pub(crate) fn watch(lock: &Arc<LockContext>, wait: Wait, patience: Patience) -> Option<Self> {
-        if patience == Patience::Unlimited
+    pub(crate) fn watch(
+        lock: &Arc<LockContext>,
+        wait: Wait,
+        wait_warning: WaitWarning,
+    ) -> Option<Self> {
+        if wait_warning == WaitWarning::Never
             || !tracing::event_enabled!(target: warning::TARGET, Level::WARN)
         {
             return None;

@@ -11,7 +11,7 @@ use crate::{
     engine::Usage,
     error::{AcquireError, LockError},
     identify::identify,
-    long_wait::{LongWait, Patience},
+    long_wait::{LongWait, WaitWarning},
     process::thread,
     request_log::RequestLog,
 };
@@ -86,14 +86,14 @@ impl MultiLock {
         &self,
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
-        self.begin_with(timeout, Patience::OneTtl)
+        self.begin_with(timeout, WaitWarning::AfterOneTtl)
     }
 
     /// Like [`begin`](Self::begin), for a caller that may wait by design.
     pub(crate) fn begin_with(
         &self,
         timeout: Option<Duration>,
-        patience: Patience,
+        wait_warning: WaitWarning,
     ) -> impl Future<Output = Result<MultiGuard, AcquireError>> + Send + use<> {
         let once = timeout == Some(Duration::ZERO);
         let wait = |member: &Member| if once { Wait::Once } else { member.lock().wait(timeout) };
@@ -102,7 +102,7 @@ impl MultiLock {
         let locks = self.clone();
 
         async move {
-            let result = locks.acquire_members(waits, patience).await;
+            let result = locks.acquire_members(waits, wait_warning).await;
             if let Some(request) = request {
                 request.decided(&result);
                 for lease in result.iter().flat_map(|guard| &guard.view().0) {
@@ -116,13 +116,13 @@ impl MultiLock {
     async fn acquire_members(
         self,
         waits: Vec<Wait>,
-        patience: Patience,
+        wait_warning: WaitWarning,
     ) -> Result<MultiGuard, AcquireError> {
         // A plain lock needs no task of its own.
         if let [member] = &*self.members
             && member.is_plain()
         {
-            let guard = member.lock().acquire_lease(waits[0], None, patience).await;
+            let guard = member.lock().acquire_lease(waits[0], None, wait_warning).await;
             return guard.map(MultiGuard::from);
         }
 
@@ -131,7 +131,7 @@ impl MultiLock {
         }
 
         let background = self.members.iter().all(|member| member.lock().context().background);
-        let acquire = Box::pin(self.acquire_all(waits, patience));
+        let acquire = Box::pin(self.acquire_all(waits, wait_warning));
         if !background {
             return acquire.await;
         }
@@ -144,10 +144,10 @@ impl MultiLock {
     async fn acquire_all(
         self,
         waits: Vec<Wait>,
-        patience: Patience,
+        wait_warning: WaitWarning,
     ) -> Result<MultiGuard, AcquireError> {
         let first = self.members[0].lock().context();
-        let long_wait = LongWait::watch(first, waits[0], patience);
+        let long_wait = LongWait::watch(first, waits[0], wait_warning);
         loop {
             let last_try = lease::time_left(first, waits[0]) == Some(Duration::ZERO);
             let names = self.members.iter().map(|member| member.name().clone());
