@@ -37,8 +37,8 @@ const KINDS = {
 for (const [kind, request] of Object.entries(KINDS)) {
   test(`${kind} is released, also if its work fails`, async () => {
     await expectEnds([end("released", 0, 700)], ({ locks }) => request(locks, {}, () => sleep(700)));
-    const failing = () => sleep(700).then(() => assert.fail("work"));
-    await expectEnds([end("released", 0, 700)], ({ locks }) => assert.rejects(request(locks, {}, failing), /work/));
+    const failing = () => sleep(700).then(() => assert.fail("broken"));
+    await expectEnds([end("released", 0, 700)], ({ locks }) => assert.rejects(request(locks, {}, failing), /broken/));
   });
 
   test(`${kind} is busy after a try or a timeout, and cancelled by another signal or by close`, () =>
