@@ -17,6 +17,8 @@ mod timers;
 mod view;
 mod waker;
 
+#[cfg(feature = "testing")]
+pub(crate) use self::schedulers::notices_handled;
 pub(crate) use self::{
     closing::end_leases_of_closed_stores,
     group::GroupView,

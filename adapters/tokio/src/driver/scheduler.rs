@@ -49,6 +49,11 @@ struct Queue<J> {
     ready: VecDeque<Arc<J>>,
     timers: Timers<J>,
     task: TaskState,
+    /// How many jobs were ever added to `ready`.
+    pushed: u64,
+    /// How many of those have run. Unlike `ready`, this accounts for the pass in progress.
+    #[cfg(feature = "testing")]
+    finished: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,7 +71,14 @@ impl<J: Job> Scheduler<J> {
             let _time_of = runtime.enter();
             Timers::new()
         };
-        let queue = Queue { ready: VecDeque::new(), timers, task: TaskState::Idle };
+        let queue = Queue {
+            ready: VecDeque::new(),
+            timers,
+            task: TaskState::Idle,
+            pushed: 0,
+            #[cfg(feature = "testing")]
+            finished: 0,
+        };
         Arc::new(Self { runtime, queue: Mutex::new(queue), alarm: Mutex::new(None) })
     }
 
@@ -91,8 +103,26 @@ impl<J: Job> Scheduler<J> {
             return;
         }
         queue.ready.push_back(job);
+        queue.pushed += 1;
         drop(queue);
         self.start();
+    }
+
+    /// Waits until the jobs that are queued now have run.
+    ///
+    /// One yield is not enough, since tokio resumes tasks in any order. This only yields, because a
+    /// runtime that became idle would advance its time if that is paused.
+    #[cfg(feature = "testing")]
+    pub(super) async fn catch_up(&self) {
+        let pushed = locked(&self.queue).pushed;
+        let is_behind = || {
+            let queue = locked(&self.queue);
+            queue.finished < pushed && queue.task != TaskState::Stopped
+        };
+
+        while is_behind() {
+            yield_now().await;
+        }
     }
 
     /// Makes `job` run within `delay`, or cancels its timer if there is no `delay`. `timer` is
@@ -205,6 +235,11 @@ impl<J: Job> Scheduler<J> {
     /// Ends the task and sets the alarm, unless there is more to do.
     fn try_to_idle(self: &Arc<Self>) -> bool {
         let mut queue = locked(&self.queue);
+        #[cfg(feature = "testing")]
+        {
+            queue.finished = queue.pushed - queue.ready.len() as u64;
+        }
+
         let delay = queue.timers.until_first();
         if !queue.ready.is_empty() || delay == Some(Duration::ZERO) {
             return false;

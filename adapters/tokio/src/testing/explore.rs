@@ -25,6 +25,7 @@ use super::{
     explorer::{Explorer, store_of},
     outcome::{ExplorationError, Outcome, Report},
 };
+use crate::driver::notices_handled;
 
 type Callback<'a, In, Out> = Rc<dyn Fn(In) -> LocalBoxFuture<'a, Out> + 'a>;
 
@@ -144,7 +145,7 @@ impl<'a, T: 'a> ExplorePauses<'a, T> {
                 Action::RevealLoss => {
                     run.gate(Side::First).participant.reveal_loss();
                     // The lease's own task cancels its `CancellationToken`.
-                    tokio::task::yield_now().await;
+                    notices_handled().await;
                 }
                 Action::Wait(limit) => run.advance(&explorer, limit).await,
                 Action::AskIfBlocked => {

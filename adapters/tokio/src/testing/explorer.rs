@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 pub use super::participant::Participant;
 use super::{participant::Shared, side_store::SideStore};
-use crate::{process::thread, registry};
+use crate::{driver::notices_handled, process::thread, registry};
 
 /// An [`Exploration`] that several threads can use.
 #[derive(Clone, Debug)]
@@ -101,9 +101,9 @@ pub async fn memory_store(address: &str) -> Result<Option<MemoryStore>, ConnectE
 ///
 /// The thread cannot be started.
 pub async fn losses_delivered() -> Result<(), StoreError> {
-    let after_ready_tasks = async {
-        tokio::task::yield_now().await;
+    let delivered = async {
+        notices_handled().await;
         Ok(())
     };
-    thread::run(after_ready_tasks).await?
+    thread::run(delivered).await?
 }

@@ -46,6 +46,9 @@ const MISTAKES: [Mistake; 5] = [
     Mistake::RejectionIgnored,
 ];
 
+/// More leases than a scheduler steps in one pass.
+const MANY_LEASES: usize = 1_100;
+
 /// The resource that the lock protects.
 #[derive(Default)]
 struct Bank {
@@ -158,6 +161,44 @@ async fn only_a_holder_that_learns_of_its_loss_is_cancelled() {
     let returned = Outcome::Returned(());
     let lost = Outcome::LeaseLost;
     assert_eq!(outcomes.take()[1..], [returned.clone(), lost.clone(), returned, lost]);
+}
+
+/// Holds many leases, and returns how many of their cancellation tokens are cancelled after a pause.
+async fn count_cancelled(store: Arc<dyn Store>) -> Result<usize> {
+    let mut guards = Vec::new();
+    for index in 0..MANY_LEASES {
+        let lock = Lock::builder(Arc::clone(&store), format!("account/{index}"));
+        guards.push(lock.ttl(Duration::from_secs(3_600)).build()?.acquire().await?);
+    }
+    let tokens: Vec<_> = guards.iter().map(Guard::cancellation_token).collect();
+
+    checkpoint("held").await;
+    Ok(tokens.iter().rev().filter(|token| token.is_cancelled()).count())
+}
+
+/// Returns the outcome of a holder that learns of its loss at its first checkpoint.
+async fn outcome_after_loss(
+    work: impl AsyncFn(Arc<dyn Store>) -> Result<usize>,
+) -> Option<Outcome<usize>> {
+    let outcome = RefCell::new(None);
+    let record = async |paused, _| *outcome.borrow_mut() = Some(paused);
+    let test = explore_pauses(async || {}, work, record).is_blocked(async || false);
+    test.replay("1.2.aware").await.unwrap();
+    outcome.take()
+}
+
+#[tokio::test]
+async fn every_loss_is_passed_on_before_the_holder_resumes() {
+    assert_eq!(outcome_after_loss(count_cancelled).await, Some(Outcome::Returned(MANY_LEASES)));
+}
+
+#[tokio::test]
+async fn every_loss_on_tenures_thread_is_passed_on_before_the_holder_resumes() {
+    let work = async |store: Arc<dyn Store>| {
+        let client = tenure::connect_with(move || std::future::ready(Ok(store.clone()))).await?;
+        count_cancelled(Arc::new(client)).await
+    };
+    assert_eq!(outcome_after_loss(work).await, Some(Outcome::Returned(MANY_LEASES)));
 }
 
 #[tokio::test(start_paused = true)]
