@@ -44,8 +44,9 @@ closers.push(() => pool.end());
 await postgres(pool).init();
 const sql = postgresJs(database.url, { max: 4 });
 closers.push(() => sql.end());
-const single = new pg.Client(database.url);
-await connected(single, () => single.end());
+// Each case has its own connection. On a shared one, a release can time out behind another case's statements.
+const singles = Array.from({ length: Object.keys(cases).length + 1 }, () => new pg.Client(database.url));
+await Promise.all(singles.map((single) => connected(single, () => single.end())));
 
 /** Stores that share a client are still separate clients of the lock. */
 const on = (client, options) => () => redis(client, { ...quiet, ...options });
@@ -76,7 +77,7 @@ const stores = {
   ],
   RedLock: [() => redlock([ioClient, nodeClient, servers[2].url], quiet), redlockUrl],
   "pg Pool": [() => postgres(pool, quiet), database.url],
-  "pg Client": [() => postgres(single, quiet), database.url],
+  "pg Client": [(caseNumber) => postgres(singles[caseNumber], quiet), database.url],
   "postgres.js": [() => postgres(sql, quiet), database.url],
   "only a query function": [
     () => postgres({ query: (text, values) => pool.query(text, values) }, quiet),
@@ -111,7 +112,8 @@ describe("behaviour", { concurrency: 2 }, () => {
     describe(behaviour, { concurrency: check === excludesTheCommand ? 3 : true }, () => {
       for (const [index, [title, [connect, address, wakes = true]]] of Object.entries(stores).entries()) {
         if ((behaviour === WAKE_UP && !wakes) || (check === excludesTheCommand && !address)) continue;
-        test(`${title}: ${behaviour}`, { timeout: 60_000 }, () => check(connect, `case-${index}-${number}-`, address));
+        const run = () => check(() => connect(number), `case-${index}-${number}-`, address);
+        test(`${title}: ${behaviour}`, { timeout: 60_000 }, run);
       }
     });
   }
