@@ -5,6 +5,8 @@
 //! and a scheduler steps all the leases of one runtime.
 
 mod batch;
+#[cfg(feature = "testing")]
+mod catch_up;
 mod closing;
 mod detach;
 mod group;
@@ -18,7 +20,7 @@ mod view;
 mod waker;
 
 #[cfg(feature = "testing")]
-pub(crate) use self::schedulers::notices_handled;
+pub(crate) use self::catch_up::notices_handled;
 pub(crate) use self::{
     closing::end_leases_of_closed_stores,
     group::GroupView,

@@ -108,20 +108,13 @@ impl<J: Job> Scheduler<J> {
         self.start();
     }
 
-    /// Waits until the jobs that are queued now have run.
-    ///
-    /// One yield is not enough, since tokio resumes tasks in any order. This only yields, because a
-    /// runtime that became idle would advance its time if that is paused.
+    /// Returns a function that tells whether any job that is queued now has yet to run.
     #[cfg(feature = "testing")]
-    pub(super) async fn catch_up(&self) {
+    pub(super) fn backlog(&self) -> impl Fn() -> bool {
         let pushed = locked(&self.queue).pushed;
-        let is_behind = || {
+        move || {
             let queue = locked(&self.queue);
             queue.finished < pushed && queue.task != TaskState::Stopped
-        };
-
-        while is_behind() {
-            yield_now().await;
         }
     }
 

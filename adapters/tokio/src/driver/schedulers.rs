@@ -41,16 +41,6 @@ pub(super) fn of(runtime: &Handle) -> Arc<LeaseScheduler> {
     scheduler
 }
 
-/// Waits until the leases of the caller's runtime and of Tenure's thread have handled the notices
-/// that they have received.
-#[cfg(feature = "testing")]
-pub(crate) async fn notices_handled() {
-    of(&Handle::current()).catch_up().await;
-    if let Ok(background) = background() {
-        background.catch_up().await;
-    }
-}
-
 fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
     type ByRuntime = Vec<(Id, Weak<LeaseScheduler>)>;
     static ALL: PerProcess<Mutex<ByRuntime>> = PerProcess::new();

@@ -8,14 +8,17 @@ use std::{
     cell::{Cell, RefCell},
     error::Error,
     future::pending,
-    sync::Arc,
+    sync::{Arc, mpsc},
     time::Duration,
 };
 
 use tenure::{
     Fence, Guard, Lock, LossReason, MultiLock, RwLock, Semaphore, Store,
     memory::MemoryStore,
-    testing::{ExplorationError, ExplorePauses, Outcome, checkpoint, explore_pauses},
+    testing::{
+        ExplorationError, ExplorePauses, Outcome, checkpoint, explore_pauses,
+        explorer::losses_delivered,
+    },
 };
 
 use crate::time::VirtualClock;
@@ -120,6 +123,11 @@ fn lock(store: impl Store) -> Lock {
     Lock::new(store, "account").unwrap()
 }
 
+/// Returns a store whose leases run on Tenure's thread.
+async fn client_of(store: Arc<dyn Store>) -> Result<Arc<dyn Store>> {
+    Ok(Arc::new(tenure::connect_with(move || std::future::ready(Ok(store.clone()))).await?))
+}
+
 async fn hold(store: Arc<dyn Store>) -> Result {
     Ok(lock(store).with(async |_| checkpoint("held").await).await?)
 }
@@ -163,13 +171,18 @@ async fn only_a_holder_that_learns_of_its_loss_is_cancelled() {
     assert_eq!(outcomes.take()[1..], [returned.clone(), lost.clone(), returned, lost]);
 }
 
-/// Holds many leases, and returns how many of their cancellation tokens are cancelled after a pause.
-async fn count_cancelled(store: Arc<dyn Store>) -> Result<usize> {
+async fn hold_many(store: Arc<dyn Store>, count: usize) -> Result<Vec<Guard>> {
     let mut guards = Vec::new();
-    for index in 0..MANY_LEASES {
+    for index in 0..count {
         let lock = Lock::builder(Arc::clone(&store), format!("account/{index}"));
         guards.push(lock.ttl(Duration::from_secs(3_600)).build()?.acquire().await?);
     }
+    Ok(guards)
+}
+
+/// Holds `count` leases, and returns how many of their cancellation tokens a pause has cancelled.
+async fn count_cancelled(store: Arc<dyn Store>, count: usize) -> Result<usize> {
+    let guards = hold_many(store, count).await?;
     let tokens: Vec<_> = guards.iter().map(Guard::cancellation_token).collect();
 
     checkpoint("held").await;
@@ -189,16 +202,55 @@ async fn outcome_after_loss(
 
 #[tokio::test]
 async fn every_loss_is_passed_on_before_the_holder_resumes() {
-    assert_eq!(outcome_after_loss(count_cancelled).await, Some(Outcome::Returned(MANY_LEASES)));
+    let work = async |store| count_cancelled(store, MANY_LEASES).await;
+    assert_eq!(outcome_after_loss(work).await, Some(Outcome::Returned(MANY_LEASES)));
 }
 
 #[tokio::test]
 async fn every_loss_on_tenures_thread_is_passed_on_before_the_holder_resumes() {
-    let work = async |store: Arc<dyn Store>| {
-        let client = tenure::connect_with(move || std::future::ready(Ok(store.clone()))).await?;
-        count_cancelled(Arc::new(client)).await
+    /// More would delay the other tests that use the thread.
+    const LEASES: usize = 100;
+
+    let work = async |store| count_cancelled(client_of(store).await?, LEASES).await;
+    assert_eq!(outcome_after_loss(work).await, Some(Outcome::Returned(LEASES)));
+}
+
+#[tokio::test]
+async fn losses_are_delivered_behind_a_backlog() {
+    /// The call itself gives the scheduler time for a few passes.
+    const BACKLOG: usize = 5 * MANY_LEASES;
+
+    tenure::simulate_thread();
+    let memory = MemoryStore::new();
+    let client = client_of(Arc::new(memory.clone())).await.unwrap();
+    let guards = hold_many(client, BACKLOG).await.unwrap();
+    let tokens: Vec<_> = guards.iter().map(Guard::cancellation_token).collect();
+
+    for index in 0..BACKLOG {
+        assert!(memory.lose(format!("account/{index}")));
+    }
+    losses_delivered().await.unwrap();
+    assert!(tokens.iter().all(|token| token.is_cancelled()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_holder_resumes_although_it_blocks_the_runtimes_only_worker() {
+    let work = async |store| {
+        let _guard = lock(store).acquire().await?;
+        let (_unblock, blocked) = mpsc::channel::<()>();
+        let (report, has_started) = mpsc::channel();
+        tokio::spawn(async move {
+            report.send(()).unwrap();
+            blocked.recv()
+        });
+        has_started.recv()?;
+
+        checkpoint("held").await;
+        Ok(())
     };
-    assert_eq!(outcome_after_loss(work).await, Some(Outcome::Returned(MANY_LEASES)));
+
+    let test = unchecked(work).rival(hold).is_blocked(async || false);
+    assert_eq!(test.replay("1.2.aware").await.unwrap().schedules, 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -319,10 +371,7 @@ async fn every_kind_of_lock_is_taken_over() {
 
 #[tokio::test]
 async fn the_work_can_use_a_client() {
-    let work = async |store: Arc<dyn Store>| {
-        let client = tenure::connect_with(move || std::future::ready(Ok(store.clone()))).await?;
-        hold(Arc::new(client)).await
-    };
+    let work = async |store| hold(client_of(store).await?).await;
     let test = unchecked(work).is_blocked(async || false);
     assert_eq!(test.await.unwrap().schedules, 4);
 }
