@@ -45,7 +45,7 @@ await writeFile("js/generated/types.ts", types);
 await writeFile("js/generated/glue.ts", bindingsType(functions));
 for (const name of modules) {
   const load = `compile(${JSON.stringify(encode(await readFile(join(folder, `${name}.wasm`))))})`;
-  const imports = 'import { compile, provide } from "../../module.js";';
+  const imports = 'import { compile, provide } from "../../wasm/module.js";';
   await writeFile(`js/generated/modules/${name}.ts`, provider(name, imports, load));
   await writeFile(`js/generated/glue/${name}.ts`, factory(await read(`${name}/tenure.js`)));
 }
@@ -77,7 +77,7 @@ const entries = (await readdir("dist/entries")).filter((file) => file.endsWith("
 for (const [condition, query] of Object.entries({ workerd: "", "edge-light": "?module" })) {
   const suffix = `-${condition}.js`;
   for (const name of modules) {
-    const imports = `import { provide } from "../../module.js";\nimport compiled from "../../${name}.wasm${query}";`;
+    const imports = `import { provide } from "../../wasm/module.js";\nimport compiled from "../../${name}.wasm${query}";`;
     await writeFile(`dist/generated/modules/${name}${suffix}`, provider(name, imports, "compiled"));
   }
   for (const entry of entries) {

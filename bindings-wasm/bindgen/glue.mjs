@@ -13,7 +13,7 @@ export type Bindings = typeof generated;
 `;
 }
 
-/** Wraps the script `glue` in a function, so that each call has an instance of its own (see js/module.ts). */
+/** Wraps the script `glue` in a function, so that each call has an instance of its own (see js/wasm/module.ts). */
 export function factory(glue) {
   return `// @ts-nocheck
 import type { Bindings } from "../glue.js";

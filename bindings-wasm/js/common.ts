@@ -1,14 +1,14 @@
 // What the entry point of every store exports.
-export { LeaseDeniedError, LeaseLostError, StoreError, TimeLimitError } from "./errors.js";
-export type { EndReason, StoreErrorKind } from "./errors.js";
-export { Fence, FenceMap, OutOfOrderError, SharedFence, StaleTokenError } from "./fence.js";
-export type { ReadNote, ReadToken } from "./fence.js";
-export type { FencedLockOptions, FencedOptions, TransactionFunctions } from "./fenced/types.js";
-export type { HeldLease, TokenWentBack } from "./held-lease.js";
-export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease-group.js";
-export type { Closable } from "./lifetime.js";
-export { LockManager } from "./lock-manager.js";
-export type { Granted, Guarantees, LockInfo, LockManagerSnapshot } from "./lock-manager.js";
+export { LeaseDeniedError, LeaseLostError, StoreError, TimeLimitError } from "./base/errors.js";
+export type { EndReason, StoreErrorKind } from "./base/errors.js";
+export { Fence, FenceMap, OutOfOrderError, SharedFence, StaleTokenError } from "./wasm/fence.js";
+export type { ReadNote, ReadToken } from "./wasm/fence.js";
+export type { FencedLockOptions, FencedOptions, TransactionFunctions } from "./lease/types.js";
+export type { HeldLease, TokenWentBack } from "./lease/held-lease.js";
+export type { Holding, LeaseGroup, MultiLease, Permit, ReadLease } from "./lease/lease-group.js";
+export type { Closable } from "./base/lifetime.js";
+export { LockManager } from "./manager/lock-manager.js";
+export type { Granted, Guarantees, LockInfo, LockManagerSnapshot } from "./manager/lock-manager.js";
 export type {
   ErrorContext,
   LeaseOptions,
@@ -21,8 +21,8 @@ export type {
   PeriodOptions,
   RequestEnd,
   RequestOptions,
-} from "./options.js";
-export type { Turn } from "./period.js";
-export type { Store } from "./store.js";
+} from "./base/options.js";
+export type { Turn } from "./manager/period.js";
+export type { Store } from "./base/store.js";
 export type { StoreOptions } from "./stores/self-check.js";
-export type { Token } from "./vocabulary.js";
+export type { Token } from "./base/vocabulary.js";

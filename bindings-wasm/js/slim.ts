@@ -1,19 +1,19 @@
 // Everything, without the WebAssembly module: `init` says where that is.
-import { acceptUrls } from "./arguments.js";
-import { provideFenced } from "./fenced/hook.js";
+import { acceptUrls } from "./lease/arguments.js";
+import { provideFenced } from "./lease/hook.js";
 import { FENCED_METHODS } from "./fenced/methods.js";
 import { createBindings } from "./generated/glue/tenure.js";
-import { LockManager as Manager } from "./lock-manager.js";
-import { provide } from "./module.js";
-import { isInstance } from "./realms.js";
+import { LockManager as Manager } from "./manager/lock-manager.js";
+import { provide } from "./wasm/module.js";
+import { isInstance } from "./base/realms.js";
 import { storeFromUrl } from "./stores/url.js";
 
 export * from "./common.js";
 export { CommitUnknownError, FenceTimeoutError } from "./fenced/errors.js";
 export { fenced } from "./fenced/of-token.js";
-export { Lease } from "./lease.js";
-export { fromFunction } from "./store.js";
-export type { Call } from "./store.js";
+export { Lease } from "./wasm/lease.js";
+export { fromFunction } from "./base/store.js";
+export type { Call } from "./base/store.js";
 export { azureBlob } from "./stores/azure-blob.js";
 export { DurableObjectFence } from "./stores/durable-object/fence.js";
 export { LockObject } from "./stores/durable-object/object.js";
@@ -35,7 +35,7 @@ export type { RedisClient, RedisOptions, TlsOptions } from "./stores/redis/optio
 export { redlock } from "./stores/redis/redlock.js";
 export type { RedlockOptions } from "./stores/redis/redlock.js";
 export { redis } from "./stores/redis/store.js";
-export type * from "./vocabulary.js";
+export type * from "./base/vocabulary.js";
 
 /** Acquires distributed locks, with an interface modelled on the Web Locks API. */
 export const LockManager = /* @__PURE__ */ withAllStores();

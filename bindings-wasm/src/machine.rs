@@ -80,7 +80,7 @@ driven!(Lease {
     }
 });
 
-/// A state machine in the module's memory. `js/machine.ts` wraps it and manages its lifetime.
+/// A state machine in the module's memory. `js/wasm/machine.ts` wraps it and manages its lifetime.
 #[wasm_bindgen]
 pub(crate) struct RawMachine {
     machine: Box<dyn Driven>,

@@ -19,7 +19,7 @@ use crate::js::{
     host::{self, Key},
 };
 
-/// A [`PeriodCheck`] and its job in the module's memory. `js/period.ts` drives them.
+/// A [`PeriodCheck`] and its job in the module's memory. `js/manager/period.ts` drives them.
 #[wasm_bindgen]
 pub(crate) struct RawPeriod {
     check: PeriodCheck,

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { inner } from "./inner.mjs";
 
-const { Clock, UNCOUNTED } = await inner("clock");
+const { Clock, UNCOUNTED } = await inner("runtime/clock");
 const { margin, cases } = JSON.parse(readFileSync(new URL("../../adapters/lite/src/js/clock.json", import.meta.url)));
 
 test("the margin is that of the vectors", () => assert.equal(UNCOUNTED, margin));

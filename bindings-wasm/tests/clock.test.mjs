@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { inner } from "./inner.mjs";
 
-const { Clock } = await inner("clock");
+const { Clock } = await inner("runtime/clock");
 
 function clocks() {
   const host = { monotonic: 5_000, wall: 1e12 };

@@ -26,7 +26,7 @@ test("nobody waits for a release that the store does not answer, nor does the pr
 });
 
 test("a trap ends its own lease and no other", limit, async (t) => {
-  const { instance } = await inner("module");
+  const { instance } = await inner("wasm/module");
   const locks = new LockManager(memory());
   const [struck, other] = [await locks.acquire("struck"), await locks.acquire("other")];
   const before = instance();

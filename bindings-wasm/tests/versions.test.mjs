@@ -5,13 +5,21 @@ import { test } from "node:test";
 
 import { serve } from "./workerd.mjs";
 
+/** Where the files are now that the released stores import from the package's top folder. */
+const MOVED = {
+  "../../abort.js": "../../base/abort.js",
+  "../../errors.js": "../../base/errors.js",
+  "../../lifetime.js": "../../base/lifetime.js",
+  "../../module.js": "../../wasm/module.js",
+};
+
 /** Gives the released store the installed package's errors and helpers. */
 const helpers = {
   name: "helpers",
   setup(build) {
     const folder = join(import.meta.dirname, "node_modules/tenure/dist/stores/durable-object");
     build.onResolve({ filter: /^\.\.\// }, ({ path, importer }) =>
-      importer.endsWith(".ts") ? { path: join(folder, path) } : undefined,
+      importer.endsWith(".ts") ? { path: join(folder, MOVED[path] ?? path) } : undefined,
     );
   },
 };

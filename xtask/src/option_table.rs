@@ -46,7 +46,7 @@ const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "JavaScript",
-        files: &["bindings-wasm/js/options.ts"],
+        files: &["bindings-wasm/js/base/options.ts"],
         part: r"interface \w+Options [^\n]*\{\n.*?\n\}",
         option: r"  (\w+)\??[:(]",
     },

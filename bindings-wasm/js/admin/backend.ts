@@ -1,4 +1,4 @@
-import type { Nonce, Token } from "../vocabulary.js";
+import type { Nonce, Token } from "../base/vocabulary.js";
 import type { LockStatus } from "./holder.js";
 
 /** A grant, and the text in which its holder describes itself. */

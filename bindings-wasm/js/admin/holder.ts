@@ -1,7 +1,7 @@
 // What is known about holders.
 import type { FoundGrant } from "../generated/types.js";
-import { decodeRecord } from "../holder-text.js";
-import type { Token } from "../vocabulary.js";
+import { decodeRecord } from "../base/holder-text.js";
+import type { Token } from "../base/vocabulary.js";
 
 /** One holder of a lock. The last four fields are what it said about itself, and nothing verifies them. */
 export interface Holder {

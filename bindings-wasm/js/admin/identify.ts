@@ -1,8 +1,8 @@
 // Makes the holders on a store record who they are.
-import { encodeRecord, hostName } from "../holder-text.js";
-import type { PermitStore, Store } from "../store.js";
+import { encodeRecord, hostName } from "../base/holder-text.js";
+import type { PermitStore, Store } from "../base/store.js";
 import type { Warn } from "../stores/self-check.js";
-import type { Nonce } from "../vocabulary.js";
+import type { Nonce } from "../base/vocabulary.js";
 import type { Backend, Identity } from "./backend.js";
 import { asDetached } from "./holder.js";
 

@@ -1,14 +1,14 @@
 // Who holds a lock, which locks are held, and freeing one. This is for people and monitoring.
-import { derivedName } from "../access.js";
-import { toLockName, toName } from "../arguments.js";
-import { isPermanent } from "../errors.js";
-import { lifetimeOf } from "../lifetime.js";
-import { type Permits, type Store, holdersOf, permitsOf } from "../store.js";
+import { derivedName } from "../wasm/access.js";
+import { toLockName, toName } from "../lease/arguments.js";
+import { isPermanent } from "../base/errors.js";
+import { lifetimeOf } from "../base/lifetime.js";
+import { type Permits, type Store, holdersOf, permitsOf } from "../base/store.js";
 import { permanent } from "../stores/failures.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
 import { type StoreOptions, warner } from "../stores/self-check.js";
-import type { Token } from "../vocabulary.js";
+import type { Token } from "../base/vocabulary.js";
 import type { Backend } from "./backend.js";
 import type { LockStatus } from "./holder.js";
 import { recording } from "./identify.js";

@@ -1,11 +1,11 @@
 // The rows of each statement are described at `AdminStatements`, in adapters/dialects/src/sql/admin.rs.
-import { askDirectly } from "../direct-request.js";
-import { StoreError } from "../errors.js";
+import { askDirectly } from "../stores/direct-request.js";
+import { StoreError } from "../base/errors.js";
 import type { AdminStatement, FoundGrant } from "../generated/types.js";
-import { wasm } from "../module.js";
+import { wasm } from "../wasm/module.js";
 import { run as converse } from "../stores/converse.js";
 import { type Database, toCell } from "../stores/postgres/database.js";
-import type { Token } from "../vocabulary.js";
+import type { Token } from "../base/vocabulary.js";
 import type { Backend } from "./backend.js";
 import { type LockStatus, lockStatus } from "./holder.js";
 

@@ -1,6 +1,6 @@
-import { askDirectly } from "../direct-request.js";
-import { printable } from "../errors.js";
-import { wasm } from "../module.js";
+import { askDirectly } from "../stores/direct-request.js";
+import { printable } from "../base/errors.js";
+import { wasm } from "../wasm/module.js";
 import { run as converse } from "../stores/converse.js";
 import { permanent } from "../stores/failures.js";
 import type { RedisServer } from "../stores/redis/server.js";

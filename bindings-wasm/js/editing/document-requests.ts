@@ -1,6 +1,6 @@
 // Calls the application's `load` and `save` for a draft, and checks their results.
-import { isPageLeft } from "../page.js";
-import { isInstance } from "../realms.js";
+import { isPageLeft } from "../runtime/page.js";
+import { isInstance } from "../base/realms.js";
 import { unlessAborted } from "../stores/self-check.js";
 import { type Version, toVersion } from "./content.js";
 import type { DraftOptions, DraftSave } from "./draft-types.js";

@@ -1,6 +1,6 @@
 // A draft: joins a turn, the content, its saves and its mirror in storage.
-import { toName } from "../arguments.js";
-import { isPageLeft } from "../page.js";
+import { toName } from "../lease/arguments.js";
+import { isPageLeft } from "../runtime/page.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { Autosave } from "./autosave.js";
 import { Content, type Version } from "./content.js";

@@ -1,14 +1,14 @@
 // The lease of one turn, and the saves in flight under it. The core's machine does all of its timing.
-import { toTiming } from "../arguments.js";
-import { Driver, type DriverEvent, type Listener } from "../driver.js";
-import { electing } from "../election-protocol.js";
-import { entropy } from "../entropy.js";
-import { LeaseDeniedError, closedError } from "../errors.js";
-import { deferred } from "../held-lease.js";
-import { type Lifetime, lifetimeOf } from "../lifetime.js";
-import type { AnyRequest } from "../protocol.js";
+import { toTiming } from "../lease/arguments.js";
+import { Driver, type DriverEvent, type Listener } from "../lease/driver.js";
+import { electing } from "../wasm/election-protocol.js";
+import { entropy } from "../runtime/entropy.js";
+import { LeaseDeniedError, closedError } from "../base/errors.js";
+import { deferred } from "../lease/held-lease.js";
+import { type Lifetime, lifetimeOf } from "../base/lifetime.js";
+import type { AnyRequest } from "../wasm/protocol.js";
 import type { HttpStore } from "../stores/http/store.js";
-import type { Token } from "../vocabulary.js";
+import type { Token } from "../base/vocabulary.js";
 import { takingOver } from "./requests.js";
 import { Saves } from "./saves.js";
 import type { Editor } from "./types.js";

@@ -1,4 +1,4 @@
-import { toName } from "../arguments.js";
+import { toName } from "../lease/arguments.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { toEditor } from "./editor.js";
 import { Observable, type Subscribable } from "./observable.js";

@@ -2,7 +2,7 @@
 //
 // A user's tabs share the key, so it holds a list. Each write replaces only the entry that this tab has last written
 // or restored, and draws a new ID. So a tab never overwrites text that it has not shown.
-import { entropy, toHex } from "../entropy.js";
+import { entropy, toHex } from "../runtime/entropy.js";
 import { warner } from "../stores/self-check.js";
 import type { Unsaved } from "./content.js";
 

@@ -1,7 +1,7 @@
 // Decides when to ask who holds some locks.
-import { clock } from "../clock.js";
-import { StoreError } from "../errors.js";
-import { lifetimeOf } from "../lifetime.js";
+import { clock } from "../runtime/clock.js";
+import { StoreError } from "../base/errors.js";
+import { lifetimeOf } from "../base/lifetime.js";
 import { permanent } from "../stores/failures.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { type Row, readRows } from "./requests.js";

@@ -1,8 +1,8 @@
 // Sends `list` and `takeOver`, which an older instance of the endpoint refuses.
-import { DIRECT_TIMEOUT } from "../direct-request.js";
-import { toHex } from "../entropy.js";
-import { StoreError } from "../errors.js";
-import type { Store } from "../store.js";
+import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
+import { toHex } from "../runtime/entropy.js";
+import { StoreError } from "../base/errors.js";
+import type { Store } from "../base/store.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { MAX_NAMES, type WireLock } from "../stores/http/wire.js";
 import { unlessAborted } from "../stores/self-check.js";

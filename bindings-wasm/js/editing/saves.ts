@@ -1,6 +1,6 @@
 // Numbers the saves of one turn, and knows whether a release could overtake one.
-import { clock } from "../clock.js";
-import { isPageLeft } from "../page.js";
+import { clock } from "../runtime/clock.js";
+import { isPageLeft } from "../runtime/page.js";
 
 export type SaveOutcome = "stored" | "refused" | "rejected";
 

@@ -1,8 +1,8 @@
 // Checks the arguments of `editingDraft`, `editingTurn` and `editorList`, and fills in the defaults.
-import { checkDrift, checkPositive } from "../arguments.js";
+import { checkDrift, checkPositive } from "../lease/arguments.js";
 import type { HttpStore } from "../stores/http/store.js";
 import { warner } from "../stores/self-check.js";
-import { warnOfUnknown } from "../unknown-options.js";
+import { warnOfUnknown } from "../base/unknown-options.js";
 import type { DraftOptions } from "./draft-types.js";
 import type { EditingOptions, EditorListOptions } from "./types.js";
 

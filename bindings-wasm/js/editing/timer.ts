@@ -1,5 +1,5 @@
-import { Alarm } from "../alarm.js";
-import { clock } from "../clock.js";
+import { Alarm } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
 
 /** A timeout that also counts the time for which the host was suspended. */
 export class Timer {

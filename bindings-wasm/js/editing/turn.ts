@@ -1,11 +1,11 @@
 // The steps of an editing turn: viewing → acquiring → loading → editing ⇄ ending, and from each back to viewing.
-import { toName } from "../arguments.js";
-import { LeaseLostError } from "../errors.js";
-import { deferred } from "../held-lease.js";
-import { isPageLeft } from "../page.js";
-import { isInstance } from "../realms.js";
+import { toName } from "../lease/arguments.js";
+import { LeaseLostError } from "../base/errors.js";
+import { deferred } from "../lease/held-lease.js";
+import { isPageLeft } from "../runtime/page.js";
+import { isInstance } from "../base/realms.js";
 import type { HttpStore } from "../stores/http/store.js";
-import type { Token } from "../vocabulary.js";
+import type { Token } from "../base/vocabulary.js";
 import { toEditor } from "./editor.js";
 import { TurnLease } from "./lease.js";
 import { Observable } from "./observable.js";

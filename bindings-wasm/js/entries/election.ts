@@ -1,12 +1,12 @@
 import "../generated/modules/tenure.js";
 
-import { acceptUrls } from "../arguments.js";
-import { provideFenced } from "../fenced/hook.js";
+import { acceptUrls } from "../lease/arguments.js";
+import { provideFenced } from "../lease/hook.js";
 import { FENCED_METHODS } from "../fenced/methods.js";
 import { storeFromUrl } from "../stores/url.js";
 
 acceptUrls(storeFromUrl);
 provideFenced(FENCED_METHODS);
 
-export { Election } from "../election.js";
-export type { CampaignOptions, Leader, Leadership } from "../election.js";
+export { Election } from "../election/election.js";
+export type { CampaignOptions, Leader, Leadership } from "../election/election.js";

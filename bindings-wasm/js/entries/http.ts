@@ -14,8 +14,8 @@ export type {
   EditorListOptions,
   EditorListState,
 } from "../editing/types.js";
-export { Election } from "../election.js";
-export type { CampaignOptions, Leader, Leadership } from "../election.js";
+export { Election } from "../election/election.js";
+export type { CampaignOptions, Leader, Leadership } from "../election/election.js";
 export type { HttpStoreOptions } from "../stores/http/exchange.js";
 export { http } from "../stores/http/store.js";
 export type { HttpStore } from "../stores/http/store.js";

@@ -1,7 +1,7 @@
 import "../generated/modules/lease.js";
 import "../generated/modules/postgres.js";
 
-import { provideFenced } from "../fenced/hook.js";
+import { provideFenced } from "../lease/hook.js";
 import { FENCED_METHODS } from "../fenced/methods.js";
 
 provideFenced(FENCED_METHODS);

@@ -1,3 +1,3 @@
 import "../generated/modules/tenure.js";
 
-export { Quorum } from "../quorum.js";
+export { Quorum } from "../wasm/quorum.js";

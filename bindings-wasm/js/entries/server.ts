@@ -1,6 +1,6 @@
 import "../generated/modules/server.js";
 
-export { LeaseLostError, StoreError } from "../errors.js";
+export { LeaseLostError, StoreError } from "../base/errors.js";
 export { lockEndpoint } from "../server/endpoint.js";
 export type { EndpointOptions, LockEndpoint } from "../server/endpoint.js";
 export { serveLocks } from "../server/node.js";

@@ -1,5 +1,5 @@
 import "../generated/modules/transaction.js";
 
-export { LeaseDeniedError, StoreError } from "../errors.js";
+export { LeaseDeniedError, StoreError } from "../base/errors.js";
 export { lockTransaction } from "../transaction-lock/lock.js";
 export type { TransactionKey, TransactionLockOptions } from "../transaction-lock/arguments.js";

@@ -1,8 +1,8 @@
 // Checks the arguments that every form of `fenced` has.
-import { refuseGenerator } from "../run-under.js";
-import type { Micros } from "../vocabulary.js";
+import { refuseGenerator } from "../manager/run-under.js";
+import type { Micros } from "../base/vocabulary.js";
 import { type Client, clientOf } from "./clients.js";
-import type { FencedOptions } from "./types.js";
+import type { FencedOptions } from "../lease/types.js";
 
 /** @internal */
 export type Block = (transaction: unknown, lease?: unknown) => unknown;

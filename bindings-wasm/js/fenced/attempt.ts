@@ -1,8 +1,8 @@
 // One transaction of a fenced call. The dialect decides what to send, and whether to commit.
-import { StoreError } from "../errors.js";
-import { staleToken } from "../fence.js";
+import { StoreError } from "../base/errors.js";
+import { staleToken } from "../wasm/fence.js";
 import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } from "../generated/types.js";
-import { wasm } from "../module.js";
+import { wasm } from "../wasm/module.js";
 import { firstMessage, run } from "../stores/converse.js";
 import type { CommitState } from "./caller.js";
 import type { Client } from "./clients.js";

@@ -1,8 +1,8 @@
 // One call of `fenced`: waits for the earlier calls, and makes attempts until the block has run.
-import { Alarm } from "../alarm.js";
-import { clock } from "../clock.js";
+import { Alarm } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
 import type { FenceOffer, FencedProgress, Stage } from "../generated/types.js";
-import type { Micros } from "../vocabulary.js";
+import type { Micros } from "../base/vocabulary.js";
 import type { Block, Settings } from "./arguments.js";
 import { Attempt, type AttemptOwner, type Continuation, type Thrown } from "./attempt.js";
 import type { Caller } from "./caller.js";

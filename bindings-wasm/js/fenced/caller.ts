@@ -1,5 +1,5 @@
 import type { FenceOffer } from "../generated/types.js";
-import type { Micros } from "../vocabulary.js";
+import type { Micros } from "../base/vocabulary.js";
 import type { FencedQueue } from "./queue.js";
 
 /** What is known of a transaction that has ended. @internal */

@@ -1,6 +1,6 @@
 // Recognises the user's database client, and gives each kind the same two operations.
-import { MAX_TIMEOUT } from "../alarm.js";
-import { clock } from "../clock.js";
+import { MAX_TIMEOUT } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
 import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
@@ -17,7 +17,7 @@ import {
   pgTransaction,
   refuseOpenTransaction,
 } from "./pg.js";
-import type { FencedOptions } from "./types.js";
+import type { FencedOptions } from "../lease/types.js";
 import { refuseUnsupported } from "./unsupported.js";
 
 /** @internal */

@@ -1,4 +1,4 @@
-import { printable, recogniseCopies } from "../errors.js";
+import { printable, recogniseCopies } from "../base/errors.js";
 
 /** Another transaction kept the fence locked, so the block of `fenced` did not run. The message says which. */
 export class FenceTimeoutError extends Error {

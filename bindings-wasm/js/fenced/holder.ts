@@ -1,16 +1,16 @@
 // A lease as its fenced calls see it: their queue, which transactions are open, and how many have committed.
-import { derivedName } from "../access.js";
-import { LeaseLostError } from "../errors.js";
+import { derivedName } from "../wasm/access.js";
+import { LeaseLostError } from "../base/errors.js";
 import type { FenceOffer } from "../generated/types.js";
-import { type HeldLease, deferred } from "../held-lease.js";
-import { LeaseGroup, type Parts, leasesOf } from "../lease-group.js";
-import { compareUtf8 } from "../members.js";
-import type { Store } from "../store.js";
+import { type HeldLease, deferred } from "../lease/held-lease.js";
+import { LeaseGroup, type Parts, leasesOf } from "../lease/lease-group.js";
+import { compareUtf8 } from "../sharing/members.js";
+import type { Store } from "../base/store.js";
 import { warnEachTime } from "../stores/self-check.js";
-import type { Micros } from "../vocabulary.js";
+import type { Micros } from "../base/vocabulary.js";
 import type { Caller, CommitState } from "./caller.js";
 import { READER, about } from "./errors.js";
-import type { LeaseTransactions } from "./hook.js";
+import type { LeaseTransactions } from "../lease/hook.js";
 import { FencedQueue } from "./queue.js";
 import { waitUntil } from "./wait.js";
 

@@ -1,4 +1,4 @@
-import type { FencedMethods } from "./hook.js";
+import type { FencedMethods } from "../lease/hook.js";
 import { fencedOfLease } from "./of-lease.js";
 import { fencedOfManager } from "./of-manager.js";
 

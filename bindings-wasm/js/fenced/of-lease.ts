@@ -1,6 +1,6 @@
 // `lease.fenced`: one transaction under a lease that stays held.
-import type { HeldLease } from "../held-lease.js";
-import type { LeaseGroup } from "../lease-group.js";
+import type { HeldLease } from "../lease/held-lease.js";
+import type { LeaseGroup } from "../lease/lease-group.js";
 import { toArguments, toSettings } from "./arguments.js";
 import { Call } from "./call.js";
 import { openBlocks } from "./enclosing.js";

@@ -1,16 +1,16 @@
 // `locks.fenced`: a lock around one transaction. Nothing else runs under the lease, so the commit decides the outcome.
-import { toLockOptions, toMember, toMembers } from "../arguments.js";
-import { clock } from "../clock.js";
-import { LeaseDeniedError } from "../errors.js";
-import type { HeldLease } from "../held-lease.js";
-import type { LeaseGroup } from "../lease-group.js";
-import { LIFETIME } from "../lifetime.js";
-import type { LockManager } from "../lock-manager.js";
-import type { LockMember, RequestOptions } from "../options.js";
-import type { Store } from "../store.js";
-import { REQUEST_OPTIONS } from "../unknown-options.js";
-import type { Micros } from "../vocabulary.js";
-import { onWork } from "../work-hook.js";
+import { toLockOptions, toMember, toMembers } from "../lease/arguments.js";
+import { clock } from "../runtime/clock.js";
+import { LeaseDeniedError } from "../base/errors.js";
+import type { HeldLease } from "../lease/held-lease.js";
+import type { LeaseGroup } from "../lease/lease-group.js";
+import { LIFETIME } from "../base/lifetime.js";
+import type { LockManager } from "../manager/lock-manager.js";
+import type { LockMember, RequestOptions } from "../base/options.js";
+import type { Store } from "../base/store.js";
+import { REQUEST_OPTIONS } from "../base/unknown-options.js";
+import type { Micros } from "../base/vocabulary.js";
+import { onWork } from "../base/work-hook.js";
 import { type Block, type Settings, toArguments, toSettings } from "./arguments.js";
 import { Call } from "./call.js";
 import type { Client } from "./clients.js";

@@ -1,15 +1,15 @@
 // `fenced` with a token that was received, and no lease.
-import { Fence } from "../fence.js";
+import { Fence } from "../wasm/fence.js";
 import { checkResource } from "../stores/resource.js";
 import { warnEachTime } from "../stores/self-check.js";
-import type { Micros, Token } from "../vocabulary.js";
-import { CAN_WAKE, IN_WORKER } from "../workers.js";
+import type { Micros, Token } from "../base/vocabulary.js";
+import { CAN_WAKE, IN_WORKER } from "../runtime/workers.js";
 import { toArguments, toSettings } from "./arguments.js";
 import { Call } from "./call.js";
 import type { Caller } from "./caller.js";
 import { openBlocks } from "./enclosing.js";
 import { FencedQueue } from "./queue.js";
-import type { FencedBlock, FencedOptions } from "./types.js";
+import type { FencedBlock, FencedOptions } from "../lease/types.js";
 
 /** Two default TTLs. */
 const DEFAULT_TIMEOUT: Micros = 60_000_000;

@@ -1,10 +1,10 @@
 // Makes the fenced transactions of one lease, or for one name, run one at a time, in FIFO order. If they waited for the
 // fence's row in the database, they would fill the application's pool, which renewals may need too.
-import { Alarm } from "../alarm.js";
-import { clock } from "../clock.js";
-import { deferred } from "../held-lease.js";
-import type { Instant, Micros } from "../vocabulary.js";
-import { Heartbeat } from "../workers.js";
+import { Alarm } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
+import { deferred } from "../lease/held-lease.js";
+import type { Instant, Micros } from "../base/vocabulary.js";
+import { Heartbeat } from "../runtime/workers.js";
 import { FenceTimeoutError, about } from "./errors.js";
 
 /** How often a waiting call checks its lease. */

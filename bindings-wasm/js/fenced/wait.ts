@@ -1,6 +1,6 @@
-import { Alarm } from "../alarm.js";
-import { clock } from "../clock.js";
-import type { Instant } from "../vocabulary.js";
+import { Alarm } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
+import type { Instant } from "../base/vocabulary.js";
 
 /** Resolves once `event` has settled, or at `end`, whichever comes first. @internal */
 export function waitUntil(end: Instant, event: Promise<unknown>): Promise<void> {

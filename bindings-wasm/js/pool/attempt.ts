@@ -1,5 +1,5 @@
-import type { HeldLease } from "../held-lease.js";
-import type { Failure, Observer, Outcome, Owner, Part } from "../owner.js";
+import type { HeldLease } from "../lease/held-lease.js";
+import type { Failure, Observer, Outcome, Owner, Part } from "../lease/owner.js";
 import { Waiter } from "./waiter.js";
 
 /** What an attempt tells its pool. */

@@ -7,9 +7,9 @@
 // - While requests time out, only the waiters with a longer TTL count, if there are any (L14).
 //
 // The store still decides every grant, so safety does not depend on the pool.
-import type { Failure, Outcome } from "../owner.js";
-import type { Micros } from "../vocabulary.js";
-import { IN_WORKER } from "../workers.js";
+import type { Failure, Outcome } from "../lease/owner.js";
+import type { Micros } from "../base/vocabulary.js";
+import { IN_WORKER } from "../runtime/workers.js";
 import { Attempt, type AttemptObserver } from "./attempt.js";
 import { SlowLink } from "./slow-link.js";
 import type { Waiter } from "./waiter.js";

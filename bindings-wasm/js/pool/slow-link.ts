@@ -1,5 +1,5 @@
-import type { Latency } from "../owner.js";
-import type { Micros } from "../vocabulary.js";
+import type { Latency } from "../lease/owner.js";
+import type { Micros } from "../base/vocabulary.js";
 
 /** Knows which TTLs are too short for the link to the store. A request's timeout grows with its TTL. */
 export class SlowLink {

@@ -1,11 +1,11 @@
-import { whenAborted } from "../abort.js";
-import { CallersWait } from "../callers-wait.js";
-import { abortReason } from "../errors.js";
-import { deferred } from "../held-lease.js";
-import { watchWait } from "../long-waits.js";
-import type { Failure, Outcome, Part, PartOptions } from "../owner.js";
-import type { Shared } from "../shared.js";
-import type { Micros } from "../vocabulary.js";
+import { whenAborted } from "../base/abort.js";
+import { CallersWait } from "./callers-wait.js";
+import { abortReason } from "../base/errors.js";
+import { deferred } from "../lease/held-lease.js";
+import { watchWait } from "../lease/long-waits.js";
+import type { Failure, Outcome, Part, PartOptions } from "../lease/owner.js";
+import type { Shared } from "../lease/shared.js";
+import type { Micros } from "../base/vocabulary.js";
 import { CallerContext } from "./caller-context.js";
 
 /** What decides whether two waiters can use each other's grants. */

@@ -1,5 +1,5 @@
 // What the endpoint needs of a store, besides acquiring, renewing and releasing. Each change is one atomic step.
-import type { Micros, Nonce, Token } from "../vocabulary.js";
+import type { Micros, Nonce, Token } from "../base/vocabulary.js";
 
 export interface Grant {
   name: string;

@@ -1,4 +1,4 @@
-import type { Store } from "../store.js";
+import type { Store } from "../base/store.js";
 import type { Backend } from "./backend.js";
 import type { User } from "./user.js";
 

@@ -1,6 +1,6 @@
 // Checks the fields that a page has sent.
-import { toName, toValue } from "../arguments.js";
-import { wasm } from "../module.js";
+import { toName, toValue } from "../lease/arguments.js";
+import { wasm } from "../wasm/module.js";
 import { MAX_NAMES, VERSION, type WireRequest } from "../stores/http/wire.js";
 import { Rejection } from "./rejection.js";
 

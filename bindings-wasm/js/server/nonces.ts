@@ -1,7 +1,7 @@
 // The store's nonce is all that a renewal or release needs, so a page can neither choose it nor see another's. All
 // versions of the endpoint must derive the same ones, or leases would not survive a deployment.
-import { toHex } from "../entropy.js";
-import type { Nonce } from "../vocabulary.js";
+import { toHex } from "../runtime/entropy.js";
+import type { Nonce } from "../base/vocabulary.js";
 
 export function storeNonce(userId: string, name: string, pageNonce: string): Promise<Nonce> {
   return hash("tenure/1/nonce", userId, name, pageNonce);

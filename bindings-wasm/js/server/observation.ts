@@ -1,7 +1,7 @@
 // What pages may see of locks.
-import { DIRECT_TIMEOUT } from "../direct-request.js";
-import { isPermanent } from "../errors.js";
-import type { Store } from "../store.js";
+import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
+import { isPermanent } from "../base/errors.js";
+import type { Store } from "../base/store.js";
 import type { WireLock, WireReply } from "../stores/http/wire.js";
 import type { Held, IfForbidden } from "./backend.js";
 import { mapBounded } from "./bounded.js";

@@ -1,8 +1,8 @@
 // Executes a checked request of an authorised user at the store.
-import { DIRECT_TIMEOUT } from "../direct-request.js";
-import { StoreError } from "../errors.js";
+import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
+import { StoreError } from "../base/errors.js";
 import type { WireReply } from "../stores/http/wire.js";
-import type { Micros, Nonce, Reply, Request } from "../vocabulary.js";
+import type { Micros, Nonce, Reply, Request } from "../base/vocabulary.js";
 import type { Held } from "./backend.js";
 import type { Context } from "./context.js";
 import type { NamedRequest } from "./message.js";

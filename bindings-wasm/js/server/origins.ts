@@ -1,5 +1,5 @@
 // Decides which origins are served, and answers CORS for those that the application lists.
-import { printable } from "../errors.js";
+import { printable } from "../base/errors.js";
 import { Rejection } from "./rejection.js";
 
 /** Returns the option `origins`, or throws a `TypeError`. Each must be spelt as a browser sends it. */

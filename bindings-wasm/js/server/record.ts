@@ -1,7 +1,7 @@
 // The holder record of a page's grant: see docs/reference/lock-endpoint.md. Scripts and statements compare its start.
-import { toHex } from "../entropy.js";
-import { PREFIX, encodeRecord } from "../holder-text.js";
-import type { Nonce } from "../vocabulary.js";
+import { toHex } from "../runtime/entropy.js";
+import { PREFIX, encodeRecord } from "../base/holder-text.js";
+import type { Nonce } from "../base/vocabulary.js";
 import type { Held } from "./backend.js";
 import type { User } from "./user.js";
 

@@ -1,7 +1,7 @@
 // Writes and erases holder records. A failure is only reported, and a slow store delays the response only briefly.
 import { briefly } from "../admin/identify.js";
-import { DIRECT_TIMEOUT } from "../direct-request.js";
-import type { Nonce } from "../vocabulary.js";
+import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
+import type { Nonce } from "../base/vocabulary.js";
 import type { Grant } from "./backend.js";
 import type { Context } from "./context.js";
 import { type PageRecord, writeRecord } from "./record.js";

@@ -1,5 +1,5 @@
 // Why a request was not served, as far as the page may know.
-import { StoreError, isPermanent } from "../errors.js";
+import { StoreError, isPermanent } from "../base/errors.js";
 import type { WireError } from "../stores/http/wire.js";
 
 const STATUSES = {

@@ -1,5 +1,5 @@
 // Decides a take-over. The store's atomic step compares the nonce, the token and the mark again.
-import { DIRECT_TIMEOUT } from "../direct-request.js";
+import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
 import type { WireReply, WireRequest } from "../stores/http/wire.js";
 import type { Context } from "./context.js";
 import { grantId, storeNonce } from "./nonces.js";

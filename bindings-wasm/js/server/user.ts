@@ -1,4 +1,4 @@
-import { toValue } from "../arguments.js";
+import { toValue } from "../lease/arguments.js";
 
 /**
  * A user's ID, which must stay the same while a lock is held. With `value`, other pages see that in place of the

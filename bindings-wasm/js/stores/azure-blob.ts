@@ -1,6 +1,6 @@
 import type { HttpResponse, Message } from "../generated/types.js";
-import { type Closable, closable } from "../lifetime.js";
-import type { Store } from "../store.js";
+import { type Closable, closable } from "../base/lifetime.js";
+import type { Store } from "../base/store.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";

@@ -1,10 +1,10 @@
 // Runs one operation on a store. The dialect in the module decides what to send and what the responses mean.
-import { StoreError } from "../errors.js";
+import { StoreError } from "../base/errors.js";
 import type { Dialects, LeaderRecord, Message } from "../generated/types.js";
-import { instance, retireIfTrapped } from "../module.js";
-import { isInstance } from "../realms.js";
-import type { Call, Sight } from "../store.js";
-import type { Failure, Reply } from "../vocabulary.js";
+import { instance, retireIfTrapped } from "../wasm/module.js";
+import { isInstance } from "../base/realms.js";
+import type { Call, Sight } from "../base/store.js";
+import type { Failure, Reply } from "../base/vocabulary.js";
 
 /** An operation and its responses so far: see src/conversation.rs. A response is in one of the two arrays. */
 interface History {

@@ -1,7 +1,7 @@
 // What an `etcd://` address adds to one member's gateway: several members, and a login.
-import { whenAborted } from "../abort.js";
-import { StoreError } from "../errors.js";
-import type { Store } from "../store.js";
+import { whenAborted } from "../base/abort.js";
+import { StoreError } from "../base/errors.js";
+import type { Store } from "../base/store.js";
 import { parsed } from "./address.js";
 import { etcd } from "./etcd.js";
 import { networkError, spacesNote } from "./failures.js";

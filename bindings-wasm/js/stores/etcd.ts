@@ -1,9 +1,9 @@
-import { entropy } from "../entropy.js";
-import type { StoreError } from "../errors.js";
+import { entropy } from "../runtime/entropy.js";
+import type { StoreError } from "../base/errors.js";
 import type { EtcdKey, EtcdQueue } from "../generated/types.js";
-import { type Closable, closable } from "../lifetime.js";
-import type { Call, Store } from "../store.js";
-import type { Reply } from "../vocabulary.js";
+import { type Closable, closable } from "../base/lifetime.js";
+import type { Call, Store } from "../base/store.js";
+import type { Reply } from "../base/vocabulary.js";
 import { unsupported } from "./address.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf, naming } from "./failures.js";

@@ -1,5 +1,5 @@
 // Builds the errors of stores: their kind, whether a retry can help, and text without secrets.
-import { AccessDenied, StoreError, type StoreErrorKind, printable } from "../errors.js";
+import { AccessDenied, StoreError, type StoreErrorKind, printable } from "../base/errors.js";
 import { redacted } from "./redact.js";
 
 /** The most characters of a server's text that a message quotes. */

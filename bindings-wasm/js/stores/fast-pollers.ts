@@ -1,8 +1,8 @@
 // Limits how many waits of a process poll often behind a foreign holder, so that they cannot flood the server (L24).
-import { clock } from "../clock.js";
-import { wasm } from "../module.js";
-import type { CurrentWait } from "../pending-call.js";
-import type { Instant } from "../vocabulary.js";
+import { clock } from "../runtime/clock.js";
+import { wasm } from "../wasm/module.js";
+import type { CurrentWait } from "../base/pending-call.js";
+import type { Instant } from "../base/vocabulary.js";
 
 /** A wait that has had no reply for this long loses its place, because a Worker can end it without notice. In µs. */
 const IDLE = 2_000_000;

@@ -1,11 +1,11 @@
 // Records who holds a lease once it has been renewed, and describes a lock's holder to those who wait for it.
-import { whenAborted } from "../abort.js";
-import { clock } from "../clock.js";
-import { DIRECT_TIMEOUT, askDirectly } from "../direct-request.js";
-import { printable } from "../errors.js";
-import { decodeRecord, encodeRecord, hostName } from "../holder-text.js";
-import type { Grant, HolderRecord, Holders, RenewedLease, Store } from "../store.js";
-import type { Instant, Micros } from "../vocabulary.js";
+import { whenAborted } from "../base/abort.js";
+import { clock } from "../runtime/clock.js";
+import { DIRECT_TIMEOUT, askDirectly } from "./direct-request.js";
+import { printable } from "../base/errors.js";
+import { decodeRecord, encodeRecord, hostName } from "../base/holder-text.js";
+import type { Grant, HolderRecord, Holders, RenewedLease, Store } from "../base/store.js";
+import type { Instant, Micros } from "../base/vocabulary.js";
 import { isNode } from "./builtin.js";
 
 /** The requests for records on one kind of store. None of them may wait for anything at the server. @internal */

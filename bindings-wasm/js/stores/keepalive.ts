@@ -1,7 +1,7 @@
 // Lets a release that a page has asked for reach the store although the page is closed or reloaded.
-import { isPageLeft, unwatchPage, watchPage } from "../page.js";
-import type { Call } from "../store.js";
-import type { Reply } from "../vocabulary.js";
+import { isPageLeft, unwatchPage, watchPage } from "../runtime/page.js";
+import type { Call } from "../base/store.js";
+import type { Reply } from "../base/vocabulary.js";
 import type { HttpOptions } from "./post.js";
 
 /** A browser fails `keepalive` requests beyond 64 KiB in flight. The page keeps half for its own. In characters. */

@@ -1,6 +1,6 @@
 // Node's `fetch` discards a new connection whose request was aborted meanwhile. If connecting takes longer than a
 // request may, every retry would therefore fail too.
-import { whenAborted } from "../abort.js";
+import { whenAborted } from "../base/abort.js";
 import { isNode } from "./builtin.js";
 import { hasTimedOut } from "./timeouts.js";
 

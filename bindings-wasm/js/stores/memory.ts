@@ -1,10 +1,10 @@
 // A store in this process, for tests. It sets no timer, and expires leases by the drivers' clock.
-import { answeredAtOnce } from "../answered.js";
-import { clock } from "../clock.js";
-import { Fence, StaleTokenError } from "../fence.js";
-import { type Closable, closable } from "../lifetime.js";
-import { type Call, type Leading, type Store, onAbort } from "../store.js";
-import type { Instant, Micros, Nonce, Reply, Token } from "../vocabulary.js";
+import { answeredAtOnce } from "../base/answered.js";
+import { clock } from "../runtime/clock.js";
+import { Fence, StaleTokenError } from "../wasm/fence.js";
+import { type Closable, closable } from "../base/lifetime.js";
+import { type Call, type Leading, type Store, onAbort } from "../base/store.js";
+import type { Instant, Micros, Nonce, Reply, Token } from "../base/vocabulary.js";
 import { permanent } from "./failures.js";
 
 interface Grant {

@@ -1,5 +1,5 @@
 // A gateway may pass on the requests of locks and nothing else: it drops others, fails, or never answers them.
-import { StoreError } from "../errors.js";
+import { StoreError } from "../base/errors.js";
 import { timedOut } from "./failures.js";
 import { unlessAborted } from "./self-check.js";
 

@@ -1,6 +1,6 @@
-import { staleToken } from "../fence.js";
+import { staleToken } from "../wasm/fence.js";
 import type { PageOffer } from "../generated/types.js";
-import type { Token } from "../vocabulary.js";
+import type { Token } from "../base/vocabulary.js";
 import { overHttp, readError, readSettings } from "./azure-blob.js";
 import { ask } from "./converse.js";
 import { type HttpOptions, explained, httpAddress } from "./post.js";

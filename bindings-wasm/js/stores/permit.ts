@@ -1,10 +1,10 @@
 // A store as the lease of one permit uses it. The rules are the core's: see src/permit.rs.
-import { derivedName } from "../access.js";
-import { askDirectly } from "../direct-request.js";
+import { derivedName } from "../wasm/access.js";
+import { askDirectly } from "./direct-request.js";
 import type { PermitReply, PermitState } from "../generated/types.js";
-import { wasm } from "../module.js";
-import { type Call, type PermitStore, type Store, onAbort } from "../store.js";
-import type { Nonce } from "../vocabulary.js";
+import { wasm } from "../wasm/module.js";
+import { type Call, type PermitStore, type Store, onAbort } from "../base/store.js";
+import type { Nonce } from "../base/vocabulary.js";
 import type { Waiters } from "./waiters.js";
 
 /** What a store needs for permits in one request. */

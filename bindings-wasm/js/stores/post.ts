@@ -1,4 +1,4 @@
-import { StoreError } from "../errors.js";
+import { StoreError } from "../base/errors.js";
 import { matters, parsed, unsupported } from "./address.js";
 import { type ServerError, networkError, withServerError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";

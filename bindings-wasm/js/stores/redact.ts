@@ -1,5 +1,5 @@
 // Keeps secrets out of the errors of `fetch`, which may quote the URL or the headers in any property.
-import { isInstance } from "../realms.js";
+import { isInstance } from "../base/realms.js";
 
 /** A text is hidden if it shares this many consecutive characters with a secret. */
 const WINDOW = 5;

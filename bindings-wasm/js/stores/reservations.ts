@@ -1,10 +1,10 @@
 // Which of a store's long waiters reserves the next grant, and when that is cancelled (L20).
-import { clock } from "../clock.js";
+import { clock } from "../runtime/clock.js";
 import type { Seniority } from "../generated/types.js";
-import { wasm } from "../module.js";
-import { type CurrentWait, PendingCall } from "../pending-call.js";
-import type { Call } from "../store.js";
-import type { Reply, Request } from "../vocabulary.js";
+import { wasm } from "../wasm/module.js";
+import { type CurrentWait, PendingCall } from "../base/pending-call.js";
+import type { Call } from "../base/store.js";
+import type { Reply, Request } from "../base/vocabulary.js";
 import type { Waiters } from "./waiters.js";
 
 /** A store whose exclusive locks can be reserved. */

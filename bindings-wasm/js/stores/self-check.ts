@@ -1,8 +1,8 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
-import { whenAborted } from "../abort.js";
-import { StoreError, recogniseCopies } from "../errors.js";
-import { duringFirstConnect } from "../first-connect.js";
-import { warnOfUnknown } from "../unknown-options.js";
+import { whenAborted } from "../base/abort.js";
+import { StoreError, recogniseCopies } from "../base/errors.js";
+import { duringFirstConnect } from "../runtime/first-connect.js";
+import { warnOfUnknown } from "../base/unknown-options.js";
 import { httpKind } from "./failures.js";
 
 /** Options that every built-in store takes. */

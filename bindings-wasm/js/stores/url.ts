@@ -1,5 +1,5 @@
 // Chooses a store for an address, in the spellings that the Rust library and the command take.
-import type { Store } from "../store.js";
+import type { Store } from "../base/store.js";
 import { decoded, parsed, unsupported } from "./address.js";
 import { azureBlob } from "./azure-blob.js";
 import { signedFetch } from "./azure-shared-key.js";

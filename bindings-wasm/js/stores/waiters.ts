@@ -1,6 +1,6 @@
 // Passes a server's wake-ups to the requests that wait. Waiters also poll, so a lost wake-up only delays them.
-import { clock } from "../clock.js";
-import { isPermanent } from "../errors.js";
+import { clock } from "../runtime/clock.js";
+import { isPermanent } from "../base/errors.js";
 import { type Warn, unlessAborted } from "./self-check.js";
 
 /** Receives the messages of one subscription. */

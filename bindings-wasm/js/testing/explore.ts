@@ -1,10 +1,10 @@
 // Carries out the actions of an exploration. The dialect chooses the schedules.
 import { observeFenced } from "../fenced/observer.js";
 import type { ExplorationAction, FenceOffer } from "../generated/types.js";
-import { wasm } from "../module.js";
+import { wasm } from "../wasm/module.js";
 import { memory } from "../stores/memory.js";
 import { hideWarnings } from "../stores/self-check.js";
-import type { Micros } from "../vocabulary.js";
+import type { Micros } from "../base/vocabulary.js";
 import { Database } from "./database.js";
 import { ExplorationError, describeError, describeValue } from "./outcome.js";
 import { type RawExploration, Side, type Thrown, currentSide } from "./side.js";

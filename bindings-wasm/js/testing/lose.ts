@@ -1,9 +1,9 @@
 // Makes the holders of a lock in a memory store lose their leases.
-import { toName } from "../arguments.js";
-import { lifetimeOf } from "../lifetime.js";
-import type { LockManager } from "../lock-manager.js";
-import { PendingCall } from "../pending-call.js";
-import type { Call, Store } from "../store.js";
+import { toName } from "../lease/arguments.js";
+import { lifetimeOf } from "../base/lifetime.js";
+import type { LockManager } from "../manager/lock-manager.js";
+import { PendingCall } from "../base/pending-call.js";
+import type { Call, Store } from "../base/store.js";
 import type { MemoryBackend } from "../stores/memory.js";
 
 /**

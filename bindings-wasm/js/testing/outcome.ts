@@ -1,6 +1,6 @@
 // Tells the errors that a pause may cause from those that fail a test.
-import { LeaseLostError } from "../errors.js";
-import { StaleTokenError } from "../fence.js";
+import { LeaseLostError } from "../base/errors.js";
+import { StaleTokenError } from "../wasm/fence.js";
 import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 import { FenceTimeoutError } from "../fenced/errors.js";
 import type { ErrorKind } from "./types.js";

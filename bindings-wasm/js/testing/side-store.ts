@@ -1,9 +1,9 @@
 // The store that one side gets.
-import { type Answered, afterAnswer, answeredAtOnce } from "../answered.js";
+import { type Answered, afterAnswer, answeredAtOnce } from "../base/answered.js";
 import type { SideEvent } from "../generated/types.js";
-import { type Closable, closable } from "../lifetime.js";
-import type { Call, Store } from "../store.js";
-import type { Nonce, Reply, Token } from "../vocabulary.js";
+import { type Closable, closable } from "../base/lifetime.js";
+import type { Call, Store } from "../base/store.js";
+import type { Nonce, Reply, Token } from "../base/vocabulary.js";
 import { backendOf, revealLoss } from "./lose.js";
 
 /** Gets the name of a granted lock. The side learns of the grant once this has resolved. @internal */

@@ -3,8 +3,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 import type { Bindings } from "../generated/glue.js";
 import type { Ending, SideEvent } from "../generated/types.js";
-import type { Store } from "../store.js";
-import { watchWork } from "../work-hook.js";
+import type { Store } from "../base/store.js";
+import { watchWork } from "../base/work-hook.js";
 import { describeError, describeValue, kindOf } from "./outcome.js";
 import { beingSent } from "./own-statement.js";
 import { type OnGrant, SideStore } from "./side-store.js";

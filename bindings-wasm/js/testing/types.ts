@@ -1,5 +1,5 @@
 // The public types of an exploration.
-import type { Store } from "../store.js";
+import type { Store } from "../base/store.js";
 
 /** How a function under test has ended. After `lease_lost`, whatever it had written stays written. */
 export type Outcome<T = unknown> =

@@ -1,12 +1,12 @@
 // What tickets need from each kind of store.
-import { entropy } from "../entropy.js";
+import { entropy } from "../runtime/entropy.js";
 import type { Detached, TicketScope } from "../generated/types.js";
-import type { Store } from "../store.js";
+import type { Store } from "../base/store.js";
 import { run as converse } from "../stores/converse.js";
 import type { MemoryBackend } from "../stores/memory.js";
 import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
-import type { Micros } from "../vocabulary.js";
+import type { Micros } from "../base/vocabulary.js";
 
 export interface Backend {
   scope(signal: AbortSignal): Promise<TicketScope>;

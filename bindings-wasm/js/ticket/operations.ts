@@ -1,16 +1,16 @@
 // Hand-over: one process takes a lock, and another extends or releases it.
-import { clock } from "../clock.js";
-import { askDirectly } from "../direct-request.js";
-import { LeaseLostError, StoreError, closedError, isPermanent } from "../errors.js";
+import { clock } from "../runtime/clock.js";
+import { askDirectly } from "../stores/direct-request.js";
+import { LeaseLostError, StoreError, closedError, isPermanent } from "../base/errors.js";
 import type { ScopeComparison, TicketContents } from "../generated/types.js";
-import type { HeldLease } from "../held-lease.js";
-import { lifetimeOf } from "../lifetime.js";
-import type { LockManager } from "../lock-manager.js";
-import { wasm } from "../module.js";
-import type { Store } from "../store.js";
+import type { HeldLease } from "../lease/held-lease.js";
+import { lifetimeOf } from "../base/lifetime.js";
+import type { LockManager } from "../manager/lock-manager.js";
+import { wasm } from "../wasm/module.js";
+import type { Store } from "../base/store.js";
 import { warner } from "../stores/self-check.js";
-import { warnOfUnknown } from "../unknown-options.js";
-import type { Micros } from "../vocabulary.js";
+import { warnOfUnknown } from "../base/unknown-options.js";
+import type { Micros } from "../base/vocabulary.js";
 import { backendOf } from "./backend.js";
 import { Ticket, contentsOf } from "./ticket.js";
 

@@ -1,7 +1,7 @@
-import { printable } from "../errors.js";
+import { printable } from "../base/errors.js";
 import type { TicketContents } from "../generated/types.js";
-import { wasm } from "../module.js";
-import type { Token } from "../vocabulary.js";
+import { wasm } from "../wasm/module.js";
+import type { Token } from "../base/vocabulary.js";
 
 /**
  * The right to extend or release one grant of a lock. It is not a lease: nothing renews it or signals its loss, and two

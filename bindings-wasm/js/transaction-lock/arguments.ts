@@ -1,6 +1,6 @@
 // Checks the key and the options of `lockTransaction`. The dialect checks the ranges.
-import { toLockOptions, toName } from "../arguments.js";
-import { printable } from "../errors.js";
+import { toLockOptions, toName } from "../lease/arguments.js";
+import { printable } from "../base/errors.js";
 import type { TransactionLockRequest } from "../generated/types.js";
 
 /**

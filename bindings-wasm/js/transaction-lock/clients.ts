@@ -1,6 +1,6 @@
 // Recognises the transaction of the user's database client, and runs statements in it.
 import { OTHER_DATABASE, isForOtherDatabase } from "../fenced/unsupported.js";
-import { wasm } from "../module.js";
+import { wasm } from "../wasm/module.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { isPostgresJs } from "../stores/postgres/postgres-js.js";
 

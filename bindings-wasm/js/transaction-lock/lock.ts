@@ -1,8 +1,8 @@
 // A lock that ends with the caller's own PostgreSQL transaction. The dialect says which statements to send.
-import { clock } from "../clock.js";
-import { LeaseDeniedError, printable } from "../errors.js";
+import { clock } from "../runtime/clock.js";
+import { LeaseDeniedError, printable } from "../base/errors.js";
 import type { TransactionLockReply, TransactionLockRequest, TransactionLockStep } from "../generated/types.js";
-import { wasm } from "../module.js";
+import { wasm } from "../wasm/module.js";
 import { permanent } from "../stores/failures.js";
 import { type TransactionKey, type TransactionLockOptions, toRequest } from "./arguments.js";
 import { join } from "./clients.js";

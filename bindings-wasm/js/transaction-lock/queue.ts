@@ -1,7 +1,7 @@
 // Runs the calls on one transaction in order, because their statements share settings.
-import { Alarm } from "../alarm.js";
-import { clock } from "../clock.js";
-import type { Instant } from "../vocabulary.js";
+import { Alarm } from "../runtime/alarm.js";
+import { clock } from "../runtime/clock.js";
+import type { Instant } from "../base/vocabulary.js";
 
 /** One call in a queue. @internal */
 export interface Call {

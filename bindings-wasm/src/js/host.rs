@@ -1,4 +1,4 @@
-//! The functions that the module imports from `js/host.ts`. None of them throws.
+//! The functions that the module imports from `js/wasm/host.ts`. None of them throws.
 //!
 //! The host keeps a stack of open objects, and each function reads or writes one field of the top
 //! one. A read of an invalid value returns a harmless one, and [`unload`] returns the error.

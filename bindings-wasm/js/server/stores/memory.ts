@@ -1,4 +1,4 @@
-import { clock } from "../../clock.js";
+import { clock } from "../../runtime/clock.js";
 import type { MemoryBackend } from "../../stores/memory.js";
 import type { Backend, Grant, Held } from "../backend.js";
 import { mark } from "../record.js";

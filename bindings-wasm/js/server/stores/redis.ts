@@ -1,5 +1,5 @@
 // The replies are described in adapters/dialects/src/redis/page.rs.
-import { StoreError } from "../../errors.js";
+import { StoreError } from "../../base/errors.js";
 import type { PageChange } from "../../generated/types.js";
 import { run as converse } from "../../stores/converse.js";
 import type { RedisServer } from "../../stores/redis/server.js";

@@ -1,5 +1,5 @@
 // Which stores the endpoint serves.
-import type { Store } from "../../store.js";
+import type { Store } from "../../base/store.js";
 import type { ObjectBackend } from "../../stores/durable-object/store.js";
 import type { MemoryBackend } from "../../stores/memory.js";
 import type { Database } from "../../stores/postgres/database.js";

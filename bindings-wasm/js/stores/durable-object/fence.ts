@@ -1,5 +1,5 @@
-import { Fence } from "../../fence.js";
-import type { Token } from "../../vocabulary.js";
+import { Fence } from "../../wasm/fence.js";
+import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import type { ObjectStorage } from "./object.js";
 

@@ -1,4 +1,4 @@
-import { StoreError } from "../../errors.js";
+import { StoreError } from "../../base/errors.js";
 import type { AcquireRequest, ObjectReply, ObjectRequest, ReaderRequest } from "./protocol.js";
 import { OBJECT_URL, VERSION_HEADER } from "./protocol.js";
 import { type Contender, RESERVATION, WaiterQueue } from "./queue.js";

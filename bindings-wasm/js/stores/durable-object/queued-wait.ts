@@ -1,8 +1,8 @@
 // The client's side of an object's queue: translates the requests of a machine that waits with `Waiting::Queue`.
-import { whenAborted } from "../../abort.js";
-import { clock } from "../../clock.js";
-import type { Call, QueueCall, Store } from "../../store.js";
-import type { Micros, Nonce, Reply } from "../../vocabulary.js";
+import { whenAborted } from "../../base/abort.js";
+import { clock } from "../../runtime/clock.js";
+import type { Call, QueueCall, Store } from "../../base/store.js";
+import type { Micros, Nonce, Reply } from "../../base/vocabulary.js";
 import type { ObjectReply, ObjectRequest } from "./protocol.js";
 import { toNonce, toReply, toTtl } from "./translate.js";
 

@@ -1,6 +1,6 @@
 // What a lock object stores, and how readers change it.
 import type { ListAnswer, ListRequest } from "../../generated/types.js";
-import { wasm } from "../../module.js";
+import { wasm } from "../../wasm/module.js";
 import type { ObjectReply, ReaderRequest } from "./protocol.js";
 
 /** It is never deleted, because it keeps the last token. */

@@ -1,9 +1,9 @@
-import { whenAborted } from "../../abort.js";
-import { StoreError } from "../../errors.js";
-import { type Closable, closable } from "../../lifetime.js";
-import { PendingCall } from "../../pending-call.js";
-import type { Call, Store } from "../../store.js";
-import type { Reply } from "../../vocabulary.js";
+import { whenAborted } from "../../base/abort.js";
+import { StoreError } from "../../base/errors.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import { PendingCall } from "../../base/pending-call.js";
+import type { Call, Store } from "../../base/store.js";
+import type { Reply } from "../../base/vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
 import { unlessAborted, warner } from "../self-check.js";
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";

@@ -1,5 +1,5 @@
 // Converts between the machines' vocabulary and the messages of a lock object.
-import type { Micros, Nonce, Reply } from "../../vocabulary.js";
+import type { Micros, Nonce, Reply } from "../../base/vocabulary.js";
 import type { ObjectReply } from "./protocol.js";
 
 export const toNonce = (nonce: Nonce): string => nonce.toString(16);

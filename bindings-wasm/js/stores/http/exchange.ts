@@ -1,7 +1,7 @@
 // Sends one request to a lock endpoint. The response may also come from a proxy, a login page or a cache.
-import { entropy, toHex } from "../../entropy.js";
-import { StoreError, type StoreErrorKind } from "../../errors.js";
-import type { Failure } from "../../vocabulary.js";
+import { entropy, toHex } from "../../runtime/entropy.js";
+import { StoreError, type StoreErrorKind } from "../../base/errors.js";
+import type { Failure } from "../../base/vocabulary.js";
 import { httpKind, serverText } from "../failures.js";
 import { type HttpOptions, send } from "../post.js";
 import { VERSION, type WireError, type WireReply, type WireRequest } from "./wire.js";

@@ -1,8 +1,8 @@
-import { toHex } from "../../entropy.js";
-import { StoreError } from "../../errors.js";
-import { type Closable, closable } from "../../lifetime.js";
-import type { Call, Store } from "../../store.js";
-import type { Nonce, Reply, Token } from "../../vocabulary.js";
+import { toHex } from "../../runtime/entropy.js";
+import { StoreError } from "../../base/errors.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import type { Call, Store } from "../../base/store.js";
+import type { Nonce, Reply, Token } from "../../base/vocabulary.js";
 import { permanent } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { type HttpOptions, httpAddress } from "../post.js";

@@ -1,6 +1,6 @@
 // The messages between `http()` and `lockEndpoint()`: see docs/reference/lock-endpoint.md. Old tabs talk to new servers,
 // so a version never changes its meaning.
-import type { Failure } from "../../vocabulary.js";
+import type { Failure } from "../../base/vocabulary.js";
 
 export const VERSION = 1;
 

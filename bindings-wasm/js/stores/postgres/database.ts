@@ -1,7 +1,7 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
 import type { Dialects, SqlResponse } from "../../generated/types.js";
-import { StoreError } from "../../errors.js";
-import { type Call, onAbort } from "../../store.js";
+import { StoreError } from "../../base/errors.js";
+import { type Call, onAbort } from "../../base/store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { type Server, addressOf } from "../server-address.js";

@@ -1,6 +1,6 @@
 // The fenced reads and writes of a document that pages edit. Each is one statement, so a paused server blocks nobody.
-import { OutOfOrderError, staleToken } from "../../fence.js";
-import type { Token } from "../../vocabulary.js";
+import { OutOfOrderError, staleToken } from "../../wasm/fence.js";
+import type { Token } from "../../base/vocabulary.js";
 import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
 import { type PostgresJs, asPg } from "./postgres-js.js";
 

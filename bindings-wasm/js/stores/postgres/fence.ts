@@ -1,5 +1,5 @@
-import { type ReadToken, staleToken } from "../../fence.js";
-import type { Token } from "../../vocabulary.js";
+import { type ReadToken, staleToken } from "../../wasm/fence.js";
+import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import { type PostgresClient, databaseOf } from "./database.js";
 import type { PostgresJs } from "./postgres-js.js";

@@ -1,5 +1,5 @@
 // Holders' records in PostgreSQL: see adapters/dialects/src/postgres/default_record.rs.
-import { wasm } from "../../module.js";
+import { wasm } from "../../wasm/module.js";
 import type { HolderBackend } from "../holders.js";
 import type { Database } from "./database.js";
 

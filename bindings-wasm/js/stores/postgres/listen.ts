@@ -1,5 +1,5 @@
 // Wake-ups by LISTEN, for the clients of `pg`.
-import { wasm } from "../../module.js";
+import { wasm } from "../../wasm/module.js";
 import { KEEPALIVE } from "../timeouts.js";
 import type { Listener, Subscribe } from "../waiters.js";
 import type { Database, PostgresClient } from "./database.js";

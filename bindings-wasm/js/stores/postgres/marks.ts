@@ -1,7 +1,7 @@
 // A release notifies only if a waiter has marked its lock, on the session that listens. The dialect's `marks` has the rules.
 import type { Marks as State } from "../../generated/types.js";
-import { wasm } from "../../module.js";
-import type { Call } from "../../store.js";
+import { wasm } from "../../wasm/module.js";
+import type { Call } from "../../base/store.js";
 import { run } from "../converse.js";
 
 type Query = (text: string) => PromiseLike<{ rows: object[] }>;

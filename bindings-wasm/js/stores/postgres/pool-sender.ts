@@ -1,7 +1,7 @@
 // Decides when a statement may be sent on a `pg.Pool`, so that a locked table keeps no more backends than the pool has.
-import { StoreError } from "../../errors.js";
-import { duringFirstConnect } from "../../first-connect.js";
-import { type Call, onAbort } from "../../store.js";
+import { StoreError } from "../../base/errors.js";
+import { duringFirstConnect } from "../../runtime/first-connect.js";
+import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
 import { hasTimedOut } from "../timeouts.js";
 import { isCancellable } from "./cancel.js";

@@ -1,6 +1,6 @@
 // Checks connections out of a `pg.Pool`. With `pool.query`, a silent connection would keep its place forever, and a
 // statement that waits for a place would run after its caller has given up.
-import { type Call, onAbort } from "../../store.js";
+import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
 import { type Cancellable, type ClientFactory, cancelStatement } from "./cancel.js";
 import { isLockTimeout } from "./server-errors.js";

@@ -1,6 +1,6 @@
 // The client library postgres.js, version 3.4 or later, in the form of `pg`.
-import { whenAborted } from "../../abort.js";
-import { wasm } from "../../module.js";
+import { whenAborted } from "../../base/abort.js";
+import { wasm } from "../../wasm/module.js";
 import { permanent } from "../failures.js";
 import type { Subscribe } from "../waiters.js";
 import { BACKEND, PoolerCheck } from "./poolers.js";

@@ -1,7 +1,7 @@
-import { derivedName } from "../../access.js";
-import { type Closable, closable } from "../../lifetime.js";
-import { wasm } from "../../module.js";
-import type { Call, Store } from "../../store.js";
+import { derivedName } from "../../wasm/access.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import { wasm } from "../../wasm/module.js";
+import type { Call, Store } from "../../base/store.js";
 import { toSight } from "../converse.js";
 import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";

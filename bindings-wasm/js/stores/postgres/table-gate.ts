@@ -1,9 +1,9 @@
 // Holds back a client's statements while one of their tables is locked, as by `VACUUM FULL`. A statement cannot limit
 // that wait itself, so each one that timed out would leave a backend behind. The probes are the dialect's.
-import { StoreError } from "../../errors.js";
+import { StoreError } from "../../base/errors.js";
 import type { TableProbe } from "../../generated/types.js";
-import { wasm } from "../../module.js";
-import { type Call, onAbort } from "../../store.js";
+import { wasm } from "../../wasm/module.js";
+import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
 import { hasTimedOut } from "../timeouts.js";
 import { LOCKED } from "./server-errors.js";

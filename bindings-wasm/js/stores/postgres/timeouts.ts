@@ -1,5 +1,5 @@
 // Reads the timeouts of the user's client, and says which one it lacks.
-import type { StoreError } from "../../errors.js";
+import type { StoreError } from "../../base/errors.js";
 import { CONNECT_TIMEOUT, connectTimeoutIn } from "../timeouts.js";
 import { isPgPool } from "./pool.js";
 import { isPostgresJs } from "./postgres-js.js";

@@ -1,6 +1,6 @@
 // Connects a store's waiters to the subscription and the marks that its client offers.
-import { wasm } from "../../module.js";
-import type { Call } from "../../store.js";
+import { wasm } from "../../wasm/module.js";
+import type { Call } from "../../base/store.js";
 import type { Warn } from "../self-check.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { type Database, type PostgresClient, hasQuery } from "./database.js";

@@ -1,9 +1,9 @@
 // Cloudflare D1. The table is that of Tenure's SQLite store.
-import { staleToken } from "../../fence.js";
-import type { Closable } from "../../lifetime.js";
-import type { Store } from "../../store.js";
-import { wasm } from "../../module.js";
-import type { Token } from "../../vocabulary.js";
+import { staleToken } from "../../wasm/fence.js";
+import type { Closable } from "../../base/lifetime.js";
+import type { Store } from "../../base/store.js";
+import { wasm } from "../../wasm/module.js";
+import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import { recordStore } from "./store.js";
 

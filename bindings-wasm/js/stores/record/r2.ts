@@ -1,9 +1,9 @@
 // Cloudflare R2. The objects are those of Tenure's S3 store.
-import { Fence } from "../../fence.js";
-import type { Closable } from "../../lifetime.js";
-import { isInstance } from "../../realms.js";
-import type { Store } from "../../store.js";
-import type { Token } from "../../vocabulary.js";
+import { Fence } from "../../wasm/fence.js";
+import type { Closable } from "../../base/lifetime.js";
+import { isInstance } from "../../base/realms.js";
+import type { Store } from "../../base/store.js";
+import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import { recordStore } from "./store.js";
 

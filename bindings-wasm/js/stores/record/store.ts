@@ -1,8 +1,8 @@
 // A store on any service that can replace a record on condition of its version.
-import { StoreError } from "../../errors.js";
+import { StoreError } from "../../base/errors.js";
 import type { Dialects, RecordMessage, StoredRecord } from "../../generated/types.js";
-import { type Closable, closable } from "../../lifetime.js";
-import type { Store } from "../../store.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import type { Store } from "../../base/store.js";
 import { run, toSight } from "../converse.js";
 import { serverText, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";

@@ -1,8 +1,8 @@
 // A transport over the user's own client. Commands are only sent while it is connected: in its offline queue they
 // would pile up during an outage, and run after the caller has given up.
-import { entropy, toHex } from "../../entropy.js";
-import { StoreError } from "../../errors.js";
-import { onAbort } from "../../store.js";
+import { entropy, toHex } from "../../runtime/entropy.js";
+import { StoreError } from "../../base/errors.js";
+import { onAbort } from "../../base/store.js";
 import { networkError, permanent, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
 import { CONNECT_TIMEOUT } from "../timeouts.js";

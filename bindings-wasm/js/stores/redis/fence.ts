@@ -1,8 +1,8 @@
-import { askDirectly } from "../../direct-request.js";
-import { type ReadToken, staleToken } from "../../fence.js";
-import { isInstance } from "../../realms.js";
-import type { Store } from "../../store.js";
-import type { Token } from "../../vocabulary.js";
+import { askDirectly } from "../direct-request.js";
+import { type ReadToken, staleToken } from "../../wasm/fence.js";
+import { isInstance } from "../../base/realms.js";
+import type { Store } from "../../base/store.js";
+import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import type { RedisClient } from "./options.js";
 import type { RedisServer } from "./server.js";

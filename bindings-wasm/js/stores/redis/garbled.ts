@@ -1,6 +1,6 @@
 // Replies are matched to commands only by their order. After a stray value, each command gets the reply to an earlier
 // one, which may be a grant, so no reply on that connection counts.
-import { StoreError } from "../../errors.js";
+import { StoreError } from "../../base/errors.js";
 import type { Command } from "./transport.js";
 
 /** Each of Tenure's scripts returns a bulk string or an error. */

@@ -1,6 +1,6 @@
-import { toHex } from "../../entropy.js";
+import { toHex } from "../../runtime/entropy.js";
 import type { RedisLock, Seniority } from "../../generated/types.js";
-import type { Request } from "../../vocabulary.js";
+import type { Request } from "../../base/vocabulary.js";
 import type { Command } from "./transport.js";
 
 type Question = Omit<RedisLock, "keyspace">;

@@ -1,10 +1,10 @@
 // Finds the quorum that a RedLock's servers belong to, or forms it. The steps are those of the dialect's `quorum`.
 import type { RedisMember } from "../../generated/types.js";
-import { askDirectly } from "../../direct-request.js";
-import { entropy } from "../../entropy.js";
-import { StoreError, isPermanent } from "../../errors.js";
-import { wasm } from "../../module.js";
-import type { Nonce } from "../../vocabulary.js";
+import { askDirectly } from "../direct-request.js";
+import { entropy } from "../../runtime/entropy.js";
+import { StoreError, isPermanent } from "../../base/errors.js";
+import { wasm } from "../../wasm/module.js";
+import type { Nonce } from "../../base/vocabulary.js";
 import { permanent } from "../failures.js";
 import type { RedisServer } from "./server.js";
 import type { Timeout } from "./transport.js";

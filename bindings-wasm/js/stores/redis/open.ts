@@ -1,6 +1,6 @@
 // Chooses the transport for a URL or a client.
-import { wasm } from "../../module.js";
-import { isInstance } from "../../realms.js";
+import { wasm } from "../../wasm/module.js";
+import { isInstance } from "../../base/realms.js";
 import { storeWarner } from "../self-check.js";
 import { normalise, unwrapped } from "../spelling.js";
 import { parseRedisUrl } from "./address.js";

@@ -1,8 +1,8 @@
 // A fair lock. A release hands the lock to the first waiter, and notifies it by its nonce.
-import { entropy } from "../../entropy.js";
-import { StoreError } from "../../errors.js";
-import type { Call, Store } from "../../store.js";
-import type { Nonce } from "../../vocabulary.js";
+import { entropy } from "../../runtime/entropy.js";
+import { StoreError } from "../../base/errors.js";
+import type { Call, Store } from "../../base/store.js";
+import type { Nonce } from "../../base/vocabulary.js";
 import { nonceText } from "./last-commands.js";
 import type { RedisServer } from "./server.js";
 

@@ -1,9 +1,9 @@
-import { StoreError } from "../../errors.js";
-import { duringFirstConnect } from "../../first-connect.js";
-import { type Closable, closable } from "../../lifetime.js";
-import { wasm } from "../../module.js";
-import type { Store } from "../../store.js";
-import type { Nonce } from "../../vocabulary.js";
+import { StoreError } from "../../base/errors.js";
+import { duringFirstConnect } from "../../runtime/first-connect.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import { wasm } from "../../wasm/module.js";
+import type { Store } from "../../base/store.js";
+import type { Nonce } from "../../base/vocabulary.js";
 import { permanent, timedOut } from "../failures.js";
 import { unlessAborted, warner } from "../self-check.js";
 import { type Membership, findQuorum, member } from "./membership.js";

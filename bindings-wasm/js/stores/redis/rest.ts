@@ -1,7 +1,7 @@
 // Redis over HTTP, as hosted services such as Upstash offer it: a POST of the command as a JSON array, answered by
 // `{"result": …}` or `{"error": "…"}`.
-import { StoreError } from "../../errors.js";
-import { onAbort } from "../../store.js";
+import { StoreError } from "../../base/errors.js";
+import { onAbort } from "../../base/store.js";
 import { deniesAccess, httpDenial, httpKind } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { lingeringFetch } from "../lingering-fetch.js";

@@ -1,9 +1,9 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
-import { whenAborted } from "../../abort.js";
-import { entropy } from "../../entropy.js";
-import { StoreError } from "../../errors.js";
-import { isInstance } from "../../realms.js";
-import type { Leaders } from "../../store.js";
+import { whenAborted } from "../../base/abort.js";
+import { entropy } from "../../runtime/entropy.js";
+import { StoreError } from "../../base/errors.js";
+import { isInstance } from "../../base/realms.js";
+import type { Leaders } from "../../base/store.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, naming, permanent, withServerError } from "../failures.js";

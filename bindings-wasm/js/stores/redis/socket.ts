@@ -1,8 +1,8 @@
 // One connection of the built-in Redis client.
 import type { Socket } from "node:net";
 
-import type { StoreError } from "../../errors.js";
-import { onAbort } from "../../store.js";
+import type { StoreError } from "../../base/errors.js";
+import { onAbort } from "../../base/store.js";
 import { builtin, isNode } from "../builtin.js";
 import { networkError, timedOut } from "../failures.js";
 import { KEEPALIVE } from "../timeouts.js";

@@ -1,6 +1,6 @@
-import { type Closable, closable } from "../../lifetime.js";
-import { wasm } from "../../module.js";
-import type { Permits, Sharing, Store } from "../../store.js";
+import { type Closable, closable } from "../../base/lifetime.js";
+import { wasm } from "../../wasm/module.js";
+import type { Permits, Sharing, Store } from "../../base/store.js";
 import { setPace } from "../fast-pollers.js";
 import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";

@@ -1,5 +1,5 @@
 // The built-in Redis client: connects on demand, reconnects, and follows a cluster's redirections.
-import { wasm } from "../../module.js";
+import { wasm } from "../../wasm/module.js";
 import { timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
 import type { Listener } from "../waiters.js";

@@ -1,6 +1,6 @@
 // What the Redis store needs from a way of reaching the server: TCP, HTTP or the user's client.
-import { isInstance } from "../../realms.js";
-import type { Call } from "../../store.js";
+import { isInstance } from "../../base/realms.js";
+import type { Call } from "../../base/store.js";
 import type { Listener } from "../waiters.js";
 
 /** A command's name and arguments. */

@@ -1,0 +1,99 @@
+import type { WaitStart } from "../generated/types.js";
+import type { Input, Instant, Request as LockRequest } from "./vocabulary.js";
+
+/** A driver's wait for a lock, for which a store may reserve the next grant (L20). */
+export interface CurrentWait extends WaitStart {
+  /** Set by a store that may have made a reservation. The driver calls it if the wait ends without a grant. */
+  cancelReservation?: (call: PendingCall<LockRequest>) => Promise<void>;
+  /** Set by a store if the poll after its latest refusal is to come soon (L24). */
+  pollsSoon?: boolean;
+  /** Set by the driver once the wait is over. */
+  hasEnded?: boolean;
+}
+
+/** What the calls of one driver share. */
+export interface Caller {
+  readonly lock: string;
+  readonly hint: () => void;
+  readonly finished: AbortSignal;
+  /** Set until the grant or the end of its watch, except for a candidate in an election. */
+  readonly wait: CurrentWait | undefined;
+  handle(input: Extract<Input, { kind: "sessionLost" }>): void;
+}
+
+/** Leads to a call's private fields from a proxy or a derived object. */
+const SELF = Symbol();
+
+/** The `Call` that a driver passes to a store. Its signals are created on first use. */
+export class PendingCall<Request> {
+  /** An own property, so that a store that wraps another can pass on `{ ...call }`. */
+  static readonly #signalProperty: PropertyDescriptor & ThisType<PendingCall<unknown>> = {
+    enumerable: true,
+    configurable: true,
+    get() {
+      return this[SELF].#signal();
+    },
+    set(value) {
+      Object.defineProperty(this, "signal", { value, writable: true });
+    },
+  };
+
+  readonly [SELF] = this;
+  readonly lock: string;
+  readonly request: Request;
+  readonly hint: () => void;
+  declare signal: AbortSignal;
+  readonly #caller: Caller;
+  readonly #respondBy: Instant;
+  #controller: AbortController | undefined;
+  #listeners: Set<() => void> | undefined;
+  #reason: Error | undefined;
+
+  constructor(caller: Caller, request: Request, respondBy: Instant) {
+    this.lock = caller.lock;
+    this.request = request;
+    this.hint = caller.hint;
+    this.#caller = caller;
+    this.#respondBy = respondBy;
+    Object.defineProperty(this, "signal", PendingCall.#signalProperty);
+  }
+
+  /** Returns the driver that made `call`, or the call that it was copied from. */
+  static callerOf(call: object): Caller | undefined {
+    const original = (call as Partial<PendingCall<unknown>>)[SELF];
+    return original && original.#caller;
+  }
+
+  get respondBy(): Instant {
+    return this.#respondBy;
+  }
+
+  get finished(): AbortSignal {
+    return this[SELF].#caller.finished;
+  }
+
+  /** Why the call was aborted, if it was. */
+  get reason(): Error | undefined {
+    return this.#reason;
+  }
+
+  whenAborted(listener: () => void): () => void {
+    const self = this[SELF];
+    if (self.#reason) listener();
+    else (self.#listeners ??= new Set()).add(listener);
+    return () => self.#listeners?.delete(listener);
+  }
+
+  abort(reason: Error): void {
+    if (this.#reason) return;
+    this.#reason = reason;
+    this.#controller?.abort(reason);
+    for (const listener of this.#listeners ?? []) listener();
+  }
+
+  #signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#reason) this.#controller.abort(this.#reason);
+    return this.#controller.signal;
+  }
+}

@@ -1,0 +1,31 @@
+// Connects the methods `fenced` to their implementation, which only the entry points with PostgreSQL contain.
+import type { LeaseLostError } from "../base/errors.js";
+
+/** @internal */
+export interface FencedMethods {
+  ofLease(lease: object, args: unknown[]): Promise<unknown>;
+  ofManager(locks: object, args: unknown[]): Promise<unknown>;
+}
+
+/** What a lease knows of its fenced transactions. It has none until its first call of `fenced`. @internal */
+export interface LeaseTransactions {
+  /** Writes the figures into a new error of the lease, and keeps them up to date. */
+  describe(error: LeaseLostError): void;
+  /**
+   * Refuses further blocks, and waits for the open transactions. The figures are final afterwards. If the time limit
+   * comes first, it rejects with the lease's error, to which it adds the work's own `failure`.
+   */
+  close(failure?: unknown): Promise<void>;
+}
+
+/** @internal */
+export let fencedMethods: FencedMethods = { ofLease: refuse, ofManager: refuse };
+
+/** @internal */
+export function provideFenced(methods: FencedMethods): void {
+  fencedMethods = methods;
+}
+
+async function refuse(): Promise<never> {
+  throw new TypeError('fenced() needs the code for PostgreSQL: add `import "tenure/postgres"`');
+}
