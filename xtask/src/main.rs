@@ -166,7 +166,7 @@ Other
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
                           cosmos or minio, and run COMMAND with its URL in TENURE_STORE
-  bench [NAME…]           run the benchmarks and update docs/benchmarks.md
+  bench [NAME…]           run the benchmarks and update their pages in docs
   verification [PART…]    record the logs in docs/figures; --check compares them with
                           docs/verification
 ";

@@ -1,11 +1,13 @@
-//! The benchmarks, and their figures on the benchmark page.
+//! The benchmarks, and their figures on the benchmark pages.
 
 mod budget_tables;
 mod command;
 mod disk_postgres;
+mod markers;
 mod origin;
 pub(crate) mod page;
 mod round_trips;
+mod summary;
 
 use std::{collections::BTreeSet, fs, process::Command};
 
