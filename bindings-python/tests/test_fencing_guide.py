@@ -91,8 +91,8 @@ def test_a_service_refuses_a_token_after_a_higher_one(bank, engine):
 
 def test_every_python_example_of_the_guide_is_run():
     text = (README.parents[1] / "docs/guide/fencing.md").read_text()
-    # The received token and the fixture have tests of their own.
-    assert text.count("```python") == len(HEADINGS) + 2
+    # The received token, the fixture and Alembic's filter have tests of their own.
+    assert text.count("```python") == len(HEADINGS) + 3
 
 
 def test_the_readme_pays_an_order(bank, engine, memory):
@@ -134,7 +134,7 @@ def test_alembic_leaves_tenures_tables_alone(engine):
             changes = compare_metadata(context, sqlalchemy.MetaData())
         return {change[1].name for change in changes if change[0] == "remove_table"}
 
-    include_name = guide_example("migration-tools", "Migration tools")["include_name"]
+    include_name = guide_example("fencing", "Migration tools")["include_name"]
     ours = {name for name in dropped() if "tenure" in name}
     assert "tenure_v1_fence" in ours
     assert dropped(include_name=include_name) == dropped() - ours

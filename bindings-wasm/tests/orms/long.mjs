@@ -204,7 +204,7 @@ test("a wrapped TypeORM client renews its leases", limit, async (t) => {
 test("drizzle-kit leaves Tenure's tables and its sequence alone", limit, async (t) => {
   const folder = mkdtempSync(join(import.meta.dirname, "node_modules/.project-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const [config, schema] = blocksOf("guide/migration-tools", "Migration tools")[0].split("// schema.ts");
+  const [config, schema] = blocksOf("guide/fencing", "Migration tools")[0].split("// schema.ts");
   const settings = `dialect: "postgresql", schema: "./schema.ts", dbCredentials: { url: "${otherUrl}" }, tablesFilter`;
   writeFileSync(join(folder, "drizzle.config.ts"), `${config}export default { ${settings} };`);
   writeFileSync(join(folder, "schema.ts"), `import { pgSequence } from "drizzle-orm/pg-core";${schema}`);

@@ -6,11 +6,10 @@ use anyhow::{Context as _, Result};
 use tenure::{LeaseConfig, metric_names};
 use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
 
-const RUN_BY_PACKAGES: [&str; 9] = [
+const RUN_BY_PACKAGES: [&str; 8] = [
     "docs/guide/coming-from.md",
     "docs/guide/fencing.md",
     "docs/guide/logs.md",
-    "docs/guide/migration-tools.md",
     "docs/guide/pauses.md",
     "docs/guide/pauses-on-a-database.md",
     "docs/guide/testing.md",
