@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use super::{
-    Lease, Phase,
+    Lease, MIN_POLL_PAUSE, Phase,
     cleanup::Action,
     queue::QueueEntry,
     request::{RequestState, SentRequest},
@@ -16,9 +16,6 @@ use crate::{
     DenyReason, Failure, Instant, LeaseConfig, Nonce, Output, Promise, Reply, RequestKind, Token,
     Waiting, config::Timing, micros::Micros,
 };
-
-/// The shortest pause between two polls, whatever the store reports.
-pub(super) const MIN_POLL_PAUSE: Micros = Micros(1_000);
 
 /// The longest pause after [`Lease::poll_soon`]. It is half of redis-py's default, because the waiter
 /// polls for all of Tenure's waiters.

@@ -46,3 +46,19 @@ impl Lease {
         canonical
     }
 }
+
+impl RequestState {
+    /// Returns a copy that is relative to `now` and to the machine's last request, `sequence`. See
+    /// [`canonical`](crate::Lease::canonical).
+    pub(crate) const fn relative(self, sequence: u32, now: Instant) -> Self {
+        match self {
+            Self::At(at) => Self::At(relative(at, now)),
+            Self::InFlight { sequence: own, sent, respond_by } => Self::InFlight {
+                sequence: sequence.wrapping_sub(own),
+                sent: relative(sent, now),
+                respond_by: relative(respond_by, now),
+            },
+            Self::Idle | Self::Due => self,
+        }
+    }
+}

@@ -56,6 +56,9 @@ use crate::{
     Output, Reply, RequestKind, Token, Wait, micros::Micros,
 };
 
+/// The shortest pause between two polls, whatever the store reports.
+const MIN_POLL_PAUSE: Micros = Micros(1_000);
+
 /// The client-side state machine for one lock. It acquires, renews and releases a lease, and can be
 /// reused any number of times.
 ///

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use super::{Lease, Phase, acquiring::MIN_POLL_PAUSE, cleanup::Action, request::RequestState};
+use super::{Lease, MIN_POLL_PAUSE, Phase, cleanup::Action, request::RequestState};
 use crate::{Assurance, DenyReason, Failure, Instant, LeaseConfig, Promise, Reply, micros::Micros};
 
 /// The attempt's entry in the store's queue.

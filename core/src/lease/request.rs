@@ -1,6 +1,5 @@
 //! The state of a request, from scheduling to its reply or timeout.
 
-use super::relative;
 use crate::{Instant, OpId};
 
 /// The state of one kind of request. A machine has one of these for each kind, which bounds the
@@ -98,20 +97,6 @@ impl RequestState {
             Self::At(at) => at,
             Self::InFlight { respond_by, .. } => respond_by,
             Self::Idle | Self::Due => Instant::NEVER,
-        }
-    }
-
-    /// Returns a copy that is relative to `now` and to the machine's last request, `sequence`. See
-    /// [`canonical`](crate::Lease::canonical).
-    pub(crate) const fn relative(self, sequence: u32, now: Instant) -> Self {
-        match self {
-            Self::At(at) => Self::At(relative(at, now)),
-            Self::InFlight { sequence: own, sent, respond_by } => Self::InFlight {
-                sequence: sequence.wrapping_sub(own),
-                sent: relative(sent, now),
-                respond_by: relative(respond_by, now),
-            },
-            Self::Idle | Self::Due => self,
         }
     }
 
