@@ -28,7 +28,7 @@ use tokio::{
 };
 
 use crate::{
-    conversation::answer,
+    answer::answer,
     failure::{error_in, server_error},
     key_options::KeyOptions,
     session::Session,

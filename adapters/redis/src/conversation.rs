@@ -3,14 +3,15 @@
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
 use redis::{Cmd, Value};
-use tenure_dialects::redis::{Answer, Ask, Conversation, DialectError, Step};
+use tenure_dialects::redis::{Ask, Conversation, DialectError, Step};
 use tenure_store::StoreError;
 use tokio::time::timeout;
 
 use crate::{
     address::Address,
+    answer::answer,
     connection::Connection,
-    failure::{dialect_error, error_line, refused_keys, timed_out, with_keys, wrong_type},
+    failure::{dialect_error, refused_keys, timed_out, with_keys, wrong_type},
     key_options::KeyOptions,
 };
 
@@ -81,18 +82,6 @@ pub(crate) async fn run_within<A: Ask>(
 ) -> Result<A::Reply, StoreError> {
     let outcome = timeout(limit, run(route, keys, || started, Some(limit))).await;
     outcome.unwrap_or_else(|_| Err(timed_out(route.address(), limit)))
-}
-
-/// Converts a reply for the dialect. `line` receives the text of an error.
-pub(crate) fn answer<'v>(value: &'v Value, line: &'v mut String) -> Answer<'v> {
-    if let Value::BulkString(text) = value {
-        Answer::Text(text)
-    } else if let Value::ServerError(error) = value {
-        *line = error_line(error);
-        Answer::Error(line.as_bytes())
-    } else {
-        Answer::Other
-    }
 }
 
 /// Converts a step to the next command or the outcome. A [`Step`] is too large to keep across an

@@ -2,6 +2,7 @@
 
 mod address;
 mod admin;
+mod answer;
 mod batches;
 mod client;
 mod connection;

@@ -7,8 +7,9 @@ use tenure_dialects::redis::{DialectError, permit::Conversation};
 use tenure_store::{Call, PermitFuture, Permits, StoreError};
 
 use crate::{
+    answer::answer,
     client::Client,
-    conversation::{Received, Route as _, answer},
+    conversation::{Received, Route as _},
     failure::dialect_error,
 };
 

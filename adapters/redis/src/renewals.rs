@@ -9,7 +9,8 @@ use tenure_dialects::redis::{
 use tenure_store::{Renewal, Renewing, StoreError};
 
 use crate::{
-    conversation::{self, Route as _, answer},
+    answer::answer,
+    conversation::{self, Route as _},
     failure::dialect_error,
     fallback::Request,
     key_options::{KeyOptions, packed},

@@ -13,7 +13,7 @@ use std::{
 use futures_util::FutureExt as _;
 use tenure_core::Instant;
 use tenure_dialects::zookeeper::{ErrorCode, HeartbeatTracker, Layout, Operation, Session, Stat};
-use tenure_store::{Clock as _, StoreError, SystemClock};
+use tenure_store::StoreError;
 use tenure_support::locked;
 use tokio::time::timeout;
 use zookeeper_client::{
@@ -22,6 +22,7 @@ use zookeeper_client::{
 
 use crate::{
     address::Address,
+    clock::now,
     failure::{code, not_resumed},
     nested::without_nested_locks,
     reach::Opened,
@@ -282,10 +283,6 @@ impl Connection {
     fn note_response(&self, sent: Instant) {
         locked(&self.heartbeats).answered(sent, now());
     }
-}
-
-pub(crate) fn now() -> Instant {
-    SystemClock::default().now()
 }
 
 async fn wait_for(client: &Client, is_wanted: impl Fn(SessionState) -> bool) -> SessionState {

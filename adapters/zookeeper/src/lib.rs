@@ -5,6 +5,7 @@ mod admin;
 mod attempts;
 mod certificates;
 mod chroot;
+mod clock;
 mod connection;
 mod failure;
 mod fence;

@@ -19,7 +19,7 @@ use tokio::{
 
 use crate::{
     address::Address,
-    connection::now,
+    clock::now,
     failure::not_connected,
     reach::{Opened, reach},
 };

@@ -14,7 +14,7 @@ use tokio::{
 };
 use zookeeper_client::{Client, Error, StateWatcher};
 
-use crate::{address::Address, connection::now};
+use crate::{address::Address, clock::now};
 
 /// How long the library tries the host names by itself, before their IP addresses are raced.
 const NAMES_ALONE: Duration = Duration::from_secs(1);

@@ -16,7 +16,7 @@ use zookeeper_client::Error;
 use crate::{
     address::Address,
     attempts::{Attempts, Mode},
-    connection::now,
+    clock::now,
     failure::{failed, with_node},
     holder::{self, Holder},
     open::open,

@@ -11,10 +11,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use zookeeper_client::SessionState;
 
 use crate::{
-    address::Address,
-    attempts::Attempts,
-    connection::{Connection, now},
-    resume::resume,
+    address::Address, attempts::Attempts, clock::now, connection::Connection, resume::resume,
     session::Session,
 };
 
