@@ -1,13 +1,14 @@
-use std::{pin::Pin, time::Duration};
+use std::time::Duration;
 
 use tenure_core::{Nonce, Token};
 
-use crate::{DefaultRecords, HolderInfo, LockName, LockStatus, StoreError};
+use crate::{AdminFuture, DefaultRecords, HolderInfo, LockName, LockStatus};
 
 /// What operators need from a store: who holds a lock, which locks are held, and a way to free one.
 ///
-/// A store that lacks one of these returns [`StoreError::unsupported`], with the reason and what to
-/// do instead.
+/// A store that lacks one of these returns
+/// [`StoreError::unsupported`](crate::StoreError::unsupported), with the reason and what to do
+/// instead.
 pub trait Admin: Send + Sync {
     /// Records who holds the grant with this nonce and token, which may be exclusive or shared.
     ///
@@ -44,9 +45,6 @@ pub trait Admin: Send + Sync {
         None
     }
 }
-
-/// The future returned by the methods of [`Admin`].
-pub type AdminFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
 /// One page of [`Admin::list`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

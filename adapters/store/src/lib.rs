@@ -2,7 +2,9 @@
 
 mod address;
 mod admin;
+mod admin_future;
 mod admission;
+mod call;
 mod clock;
 mod credential_file;
 mod default_records;
@@ -29,9 +31,11 @@ mod url;
 mod wait_progress;
 
 pub use address::StoreAddress;
-pub use admin::{Admin, AdminFuture, BreakOutcome, Page};
+pub use admin::{Admin, BreakOutcome, Page};
+pub use admin_future::AdminFuture;
 #[doc(hidden)]
 pub use admission::Admission;
+pub use call::{Answer, Call};
 pub use clock::{Clock, SystemClock};
 pub use credential_file::{CredentialFile, expand_home};
 #[doc(hidden)]
@@ -55,7 +59,7 @@ pub use renewals::{Renewal, Renewals, Renewing};
 pub use rotating::Rotating;
 pub use secret::Secret;
 pub use secret_file::read_secret_file;
-pub use store::{Answer, Call, Executing, Inspecting, Profile, Store};
+pub use store::{Executing, Inspecting, Profile, Store};
 pub use tickets::{TicketScope, Tickets};
 pub use unanswered::Unanswered;
 #[doc(hidden)]

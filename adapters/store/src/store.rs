@@ -2,10 +2,10 @@
 use std::os::fd::OwnedFd;
 use std::{fmt, pin::Pin, ptr, sync::Arc, time::Duration};
 
-use tenure_core::{Instant, LeaseConfig, Refusal, Reply, RequestKind, Waiting};
+use tenure_core::{LeaseConfig, Waiting};
 
 use crate::{
-    Admin, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Notices, Permits, Pruner,
+    Admin, Answer, Call, Fences, Guarantees, Inspection, Leaders, LockName, Nodes, Permits, Pruner,
     Renewals, StoreError, Tickets,
 };
 
@@ -217,59 +217,6 @@ pub type Executing<'a> = Pin<Box<dyn Future<Output = Result<Answer, StoreError>>
 /// The future returned by [`Store::inspect`].
 pub type Inspecting<'a> = Pin<Box<dyn Future<Output = Result<Inspection, StoreError>> + Send + 'a>>;
 
-/// One request from a state machine to a store.
-#[derive(Clone, Copy, Debug)]
-#[expect(clippy::exhaustive_structs, reason = "drivers build it")]
-pub struct Call<'a> {
-    /// The lock's name.
-    pub lock: &'a LockName,
-    /// The request to execute.
-    pub request: RequestKind,
-    /// How long the state machine will wait for the reply, or `None` for no limit.
-    ///
-    /// Once a request has been sent, keep waiting for its reply until the future is dropped,
-    /// because a late grant must be released (invariant S7).
-    #[doc(alias = "timeout")]
-    pub time_left: Option<Duration>,
-    /// The channel for wake-ups (after a `Watch` request) and for the end of a session.
-    pub notices: &'a Notices,
-}
-
-/// A store's reply to a [`Call`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Answer {
-    /// The reply.
-    pub reply: Reply,
-    /// When the message that produced this reply was sent, if that was before the store received
-    /// this call.
-    pub as_of: Option<Instant>,
-    /// The cause of a [`Reply::Busy`].
-    #[doc(hidden)]
-    pub refusal: Refusal,
-}
-
-impl Answer {
-    /// Creates the answer from a message that was sent at `as_of` on behalf of several requests.
-    #[must_use]
-    pub const fn shared(reply: Reply, as_of: Instant) -> Self {
-        Self { reply, as_of: Some(as_of), refusal: Refusal::Held }
-    }
-
-    /// Creates the answer of a store that gives the cause of a refusal.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn explained(reply: Reply, refusal: Refusal) -> Self {
-        Self { reply, as_of: None, refusal }
-    }
-}
-
-impl From<Reply> for Answer {
-    fn from(reply: Reply) -> Self {
-        Self::explained(reply, Refusal::Held)
-    }
-}
-
 /// The properties of a store that a state machine needs, besides its
 /// [tenancy](crate::Guarantees::tenancy).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -297,8 +244,8 @@ pub struct Profile {
     /// Whether a lock's name is a key beside Tenure's own keys, whose names it must not take.
     #[doc(hidden)]
     pub has_reserved_names: bool,
-    /// Whether an acquire that blocks tells [`Notices::wait_progress`] of a holder, so that a driver
-    /// need not try first.
+    /// Whether an acquire that blocks tells [`Notices::wait_progress`](crate::Notices::wait_progress)
+    /// of a holder, so that a driver need not try first.
     #[doc(hidden)]
     pub reports_wait_progress: bool,
 }

@@ -7,7 +7,9 @@ use core::time::Duration;
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind, Token};
 
-use super::{Answer, DialectError, Observation, Operation, operation::LOCK_CONTENT_TYPE};
+use super::{
+    Answer, DialectError, Observation, Operation, inspect::last_grant, operation::LOCK_CONTENT_TYPE,
+};
 use crate::http::Version;
 
 /// The shortest TTL that the service grants. A shorter one is raised to it.
@@ -288,12 +290,6 @@ fn is_unmarked_and_unused(seen: Answer<'_>) -> bool {
 fn seconds(term: Duration) -> u64 {
     let whole = term.as_secs().saturating_add(u64::from(term.subsec_nanos() > 0));
     whole.clamp(SHORTEST_TERM.as_secs(), LONGEST_TERM.as_secs())
-}
-
-/// Parses the metadata item `tenure1`, which is `nonce:token`.
-pub(super) fn last_grant(value: &str) -> Option<(Nonce, Token)> {
-    let (nonce, token) = value.split_once(':')?;
-    Some((Nonce::from_hex(nonce.as_bytes())?, Token::new(token.parse().ok()?)?))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 use tenure_core::{Nonce, Token};
 
-use super::{Answer, DialectError, Operation, conversation::last_grant};
+use super::{Answer, DialectError, Operation};
 
 /// The state of a lock's blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +40,12 @@ impl Observation {
             _ => Err(DialectError::of(answer)),
         }
     }
+}
+
+/// Parses the metadata item `tenure1`, which is `nonce:token`.
+pub(super) fn last_grant(value: &str) -> Option<(Nonce, Token)> {
+    let (nonce, token) = value.split_once(':')?;
+    Some((Nonce::from_hex(nonce.as_bytes())?, Token::new(token.parse().ok()?)?))
 }
 
 #[cfg(test)]

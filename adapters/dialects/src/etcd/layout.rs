@@ -1,8 +1,8 @@
-use core::{fmt, time::Duration};
+use core::time::Duration;
 
 use tenure_core::Nonce;
 
-use super::{Bytes, KeyValue};
+use super::{Bytes, KeyValue, LeaseId};
 use crate::places;
 
 /// The prefix of every value that Tenure writes. The number is the version of the layout.
@@ -10,46 +10,6 @@ const MARK: &[u8] = b"tenure:1:";
 
 /// The prefix of a reader's value.
 const READER_MARK: &[u8] = b"tenure:1:shared:";
-
-/// The id of an etcd lease: from 1 to [`i64::MAX`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LeaseId(i64);
-
-impl LeaseId {
-    /// Wraps `id`, or returns `None` if it is not positive.
-    #[must_use]
-    pub const fn new(id: i64) -> Option<Self> {
-        if id > 0 { Some(Self(id)) } else { None }
-    }
-
-    /// Returns the ID of an attempt's own lease: the first 64 bits of the nonce, with the top bit
-    /// cleared.
-    #[must_use]
-    pub const fn of(nonce: Nonce) -> Self {
-        let [a, b, c, d, e, f, g, h, ..] = nonce.to_bytes();
-        let id = i64::from_be_bytes([a & 0x7f, b, c, d, e, f, g, h]);
-        if id == 0 { Self(1) } else { Self(id) }
-    }
-
-    /// Returns the ID as a number.
-    #[must_use]
-    pub const fn get(self) -> i64 {
-        self.0
-    }
-}
-
-/// Formats the ID in hexadecimal, as `etcdctl` does.
-impl fmt::Display for LeaseId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:x}", self.0)
-    }
-}
-
-impl fmt::Debug for LeaseId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "LeaseId({self})")
-    }
-}
 
 /// Returns the key of a queue entry: `lock/id`, where `id` is its lease, as in `etcdctl lock`.
 ///
@@ -133,20 +93,9 @@ pub(super) fn seconds(term: Duration) -> i64 {
 
 #[cfg(test)]
 mod tests {
-    use alloc::{format, string::ToString as _, vec::Vec};
+    use alloc::{format, vec::Vec};
 
     use super::*;
-
-    #[test]
-    fn a_lease_is_named_by_its_nonce() {
-        let id = |bytes| LeaseId::of(Nonce::from_bytes(bytes));
-        let mut bytes = [0xff; 16];
-        assert_eq!(id(bytes).get(), i64::MAX);
-        bytes[..8].copy_from_slice(&[0x69, 0x4d, 0x71, 0x5f, 0, 0, 0x0a, 0x01]);
-        assert_eq!(id(bytes).to_string(), "694d715f00000a01");
-        assert_eq!(id([0; 16]).get(), 1);
-        assert_eq!((LeaseId::new(0), LeaseId::new(-1)), (None, None));
-    }
 
     #[test]
     fn keys_match_those_of_etcdctl() {

@@ -67,6 +67,7 @@ pub mod gateway;
 mod inspect;
 mod layout;
 pub mod leader;
+mod lease_id;
 mod operation;
 pub mod read_fence;
 pub mod settings;
@@ -77,7 +78,8 @@ pub use bytes::Bytes;
 pub use conversation::{Conversation, ReusableLease, Step, start, start_shared};
 pub use error::DialectError;
 pub use inspect::{Inspect, Observation, inspect};
-pub use layout::{LeaseId, key};
+pub use layout::key;
+pub use lease_id::LeaseId;
 pub use operation::{Compare, Operation, Property, Range, Relation, Txn, TxnOp};
 pub use status::Status;
 
