@@ -26,7 +26,6 @@ const PAGES = [
   "../../docs/stores/cloudflare.md",
   "../../docs/stores/etcd.md",
   "../../docs/guide/editing.md",
-  "../../docs/guide/editing-frameworks.md",
   "../../docs/guide/waiters.md",
 ];
 
