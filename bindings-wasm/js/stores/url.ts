@@ -22,7 +22,8 @@ const ADVICE: [RegExp, string][] = [
   [/^[\w:+]*\+advisory:/, "advisory locks are not available in JavaScript: use the lease table, with postgres(pool)"],
   [
     /^(\w+:)*(postg|pg|psql|timescale)[\w+]*:|(^|[\s;])(host|dbname)\s*=/i,
-    "PostgreSQL is reached through your own client: write postgres(new pg.Pool({ connectionString }))",
+    "PostgreSQL is reached through your own client: write " +
+      'postgres(new pg.Pool({ connectionString }).on("error", console.error))',
   ],
   [
     /^https?:/,
