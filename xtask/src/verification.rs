@@ -71,22 +71,38 @@ pub(crate) fn run_with(names: &[&str]) -> Result<()> {
             figures::record(name, commands)?;
         }
     }
-    println!("Update the results and the commit in {PAGE}.");
+    println!("Compare the results in {PAGE} with the new logs.");
     Ok(())
 }
 
-/// Fails if the page does not name a log's commit, or a log does not show what the page claims.
+/// Fails if a reader cannot get from the page to each log's commit, or a log does not show what the
+/// page claims.
 pub(crate) fn check() -> Result<()> {
     let page = fs::read_to_string(root().join(PAGE))?;
     for name in PARTS.iter().map(|(name, _)| *name).chain(["fuzz", "model-deep", "mutants"]) {
         let log = figures::read(name)?;
         ensure!(figures::commits(&log).next().is_some(), "{name}.txt names no commit");
-        for commit in figures::commits(&log) {
-            ensure!(page.contains(commit), "{PAGE} lacks {name}.txt's results, from {commit}");
+        ensure!(page.contains(&link_to(name)), "{PAGE} does not link to {name}.txt");
+        for seeds in claimed_seeds(&page, name) {
+            let is_logged = log.contains(&format!("\n{seeds} seeds, "));
+            ensure!(is_logged, "{PAGE} claims {seeds} seeds, which {name}.txt does not show");
         }
     }
     assumptions_are_necessary()?;
     every_mutant_was_detected(&page)
+}
+
+/// Returns how a link from the page to the log `name` ends.
+fn link_to(name: &str) -> String {
+    format!("](../figures/{name}.txt)")
+}
+
+/// Returns the N of each link "No violation in N seeds" to the log `name`, without its commas.
+fn claimed_seeds(page: &str, name: &str) -> Vec<String> {
+    let end = format!(" seeds{}", link_to(name));
+    let claims = page.lines().filter_map(|line| line.split_once("[No violation in "));
+    let numbers = claims.filter_map(|(_, rest)| rest.split_once(&end));
+    numbers.map(|(number, _)| number.replace(',', "")).collect()
 }
 
 /// Checks that the log shows a broken invariant for each assumption that was removed.
@@ -134,4 +150,18 @@ fn read_sources(path: &Path) -> Result<String> {
         return Ok(fs::read_to_string(path)?);
     }
     fs::read_dir(path)?.map(|entry| read_sources(&entry?.path())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_counts_only_for_the_log_that_it_links_to() {
+        let page = "| T1 | [No violation in 100,000 seeds](../figures/simulation.txt) |\n\
+                    | L15 | [No violation in the same run](../figures/simulation.txt) |\n\
+                    | S33 | [No violation in 1,000 seeds](../figures/sharing.txt) |\n";
+
+        assert_eq!(claimed_seeds(page, "simulation"), ["100000"]);
+    }
 }
