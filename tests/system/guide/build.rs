@@ -45,9 +45,24 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     let readme = markdown::blocks(&fs::read_to_string(root.join("README.md"))?);
     let first = readme.iter().find(|block| block.language == "rust").ok_or("no Rust example")?;
-    let (head, tail) = first.code.split_once("\"redis://127.0.0.1:6379\"").ok_or("no address")?;
-    fs::write(out.join("readme.rs"), format!("{head}URL.wait(){tail}"))?;
+    let program = replace(&first.code, "\"redis://127.0.0.1:6379\"", "URL.wait()")?;
+    fs::write(out.join("readme.rs"), &program)?;
+
+    // `tests/readme.rs` explains these settings.
+    let settings = ".ttl(Duration::from_secs(600))
+        .grace(Duration::from_secs(60))
+        .at_most(Duration::from_secs(61))";
+    let stopped = replace(&program, ".ttl(Duration::from_secs(30))", settings)?;
+    let stopped = replace(&stopped, "from_secs(2)", "from_secs(600)")?;
+    fs::write(out.join("readme_stopped.rs"), stopped)?;
     Ok(())
+}
+
+fn replace(program: &str, old: &str, new: &str) -> Result<String, String> {
+    if !program.contains(old) {
+        return Err(format!("the README's Rust program has no `{old}`"));
+    }
+    Ok(program.replace(old, new))
 }
 
 fn identifier(text: &str) -> String {

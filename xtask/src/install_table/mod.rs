@@ -1,4 +1,4 @@
-//! Follows the rows of the README's install table that build with `cargo xtask`.
+//! Follows the rows of the install guide's table that build with `cargo xtask`.
 
 mod machine;
 pub(crate) mod missing_tools;
@@ -14,6 +14,9 @@ use crate::{
     servers,
     shell::run,
 };
+
+/// The page that has the table.
+const PAGE: &str = "docs/guide/install.md";
 
 /// The two commands of a row.
 struct Row {
@@ -82,8 +85,8 @@ fn dotnet(machine: &Machine) -> Result<()> {
 /// Runs the first command of a row, with only Rust and these `tools`.
 fn build(machine: &Machine, title: &str, tools: &[&str]) -> Result<Row> {
     let checkout = machine.checkout();
-    let readme = fs::read_to_string(checkout.join("README.md"))?;
-    let row = row(&readme.replace("CLONE", &checkout.to_string_lossy()), title)?;
+    let page = fs::read_to_string(checkout.join(PAGE))?;
+    let row = row(&page.replace("CLONE", &checkout.to_string_lossy()), title)?;
 
     machine.reset()?;
     machine.add_tools(tools)?;
@@ -91,9 +94,9 @@ fn build(machine: &Machine, title: &str, tools: &[&str]) -> Result<Row> {
     Ok(row)
 }
 
-fn row(readme: &str, title: &str) -> Result<Row> {
-    let line = readme.lines().find(|line| line.starts_with(&format!("| [{title}]")));
-    let line = line.with_context(|| format!("the README has no row for {title}"))?;
+fn row(page: &str, title: &str) -> Result<Row> {
+    let line = page.lines().find(|line| line.starts_with(&format!("| [{title}]")));
+    let line = line.with_context(|| format!("{PAGE} has no row for {title}"))?;
     let commands: Vec<_> = line.split('`').skip(1).step_by(2).collect();
     let [build, add] = commands[..] else { bail!("the row must have two commands: {line}") };
     Ok(Row { build: build.into(), add: add.into() })
@@ -104,4 +107,36 @@ fn takes_a_lock(machine: &Machine, line: &str) -> Result<()> {
     let (_server, url) = servers::start("redis")?;
     let mut program = machine.shell(&machine.project(), line)?;
     newcomer::waits_on(&url, program.env("TENURE_STORE", &url))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shell::root;
+
+    /// The long suite is run rarely, so this notices sooner if the table changes its form.
+    #[test]
+    fn each_row_builds_in_the_clone_and_then_adds_to_the_project() -> Result<()> {
+        let page = fs::read_to_string(root().join(PAGE))?;
+        for (title, program) in [("JavaScript", "npm "), ("C, C++", "cc "), (".NET", "dotnet ")] {
+            let Row { build, add } = row(&page, title)?;
+            assert!(build.starts_with("cargo xtask "), "{title}: {build}");
+            assert!(add.starts_with(program), "{title}: {add}");
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn the_readme_has_the_same_commands() -> Result<()> {
+        let page = fs::read_to_string(root().join(PAGE))?;
+        let readme = fs::read_to_string(root().join("README.md"))?;
+        let rows = readme.lines().filter(|line| line.starts_with("| [") && line.contains("CLONE"));
+        let commands: Vec<_> = rows.flat_map(|row| row.split('`').skip(1).step_by(2)).collect();
+
+        assert!(!commands.is_empty(), "the README has no install table");
+        for command in commands {
+            assert!(page.contains(&format!("`{command}`")), "{PAGE} lacks `{command}`");
+        }
+        Ok(())
+    }
 }

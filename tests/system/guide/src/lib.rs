@@ -5,6 +5,7 @@
 //!   It also checks that each block in another language is an excerpt of a tested program.
 //! - `tests/servers.rs` runs the other shell blocks and the fencing recipes on PostgreSQL and
 //!   Redis. Its module `process` checks blocking work, exit and fork with the program `holder`.
+//! - `tests/readme.rs` runs the README's locks in the shell and in Rust on Redis.
 //! - `tests/rustls_provider.rs` shows the panic of rustls with two providers, and its remedy.
 //! - `tests/flash` runs the recipe for a fence in flash, with simulated power cuts.
 //!

@@ -93,20 +93,6 @@ fn rust_examples_have_no_hidden_lines() -> Result<()> {
     Ok(())
 }
 
-/// The Python package's tests run the guide's blocks.
-#[test]
-fn python_in_the_readme_is_copied_from_the_guide() -> Result<()> {
-    let guide = page("docs/guide/fencing.md")? + &page("docs/guide/pauses-on-a-database.md")?;
-    let mut blocks = markdown::blocks(&page("README.md")?);
-    blocks.retain(|block| block.language == "python");
-
-    assert_eq!(blocks.len(), 2);
-    for block in blocks {
-        assert!(guide.contains(&block.code), "not in the guide:\n{}", block.code);
-    }
-    Ok(())
-}
-
 /// The packages' own tests run `hold.c` and the first example of each README.
 #[test]
 fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {

@@ -4,4 +4,5 @@ mod fenced_lock;
 mod flash;
 mod local;
 mod process;
+mod readme;
 mod servers;

@@ -108,31 +108,6 @@ async fn each_kind_of_guard_chooses_its_fences() -> Result<()> {
     Ok(())
 }
 
-mod readme {
-    use super::{redis, url};
-
-    /// Replaces the program's address.
-    static URL: std::sync::OnceLock<String> = std::sync::OnceLock::new();
-
-    include!(concat!(env!("OUT_DIR"), "/readme.rs"));
-
-    #[test]
-    fn the_first_program_acquires_and_releases() -> anyhow::Result<()> {
-        let server = redis::start(&[])?;
-        let url = URL.get_or_init(|| url("redis", &[server.port()]));
-
-        main()?;
-        main()?;
-
-        tokio::runtime::Runtime::new()?.block_on(async {
-            let lock = tenure::Lock::new(tenure::connect(url).await?, "nightly")?;
-            let guard = lock.try_acquire().await?;
-            assert_eq!(guard.token().get(), 3);
-            Ok(())
-        })
-    }
-}
-
 mod redis_from_rust {
     include!(concat!(env!("OUT_DIR"), "/redis_from_rust.rs"));
 
