@@ -60,13 +60,14 @@ function show(index: number): void {
   current = Math.max(0, Math.min(index, steps.length - 1));
   const step = steps[current];
   if (!step) return;
+  const isOverview = current === 0;
   const isLast = current === steps.length - 1;
   const damaged = isLast && Boolean(result.timeline.writes.at(-1)?.missing);
-  byId("count").textContent = `Step ${current + 1} of ${steps.length}`;
+  byId("count").textContent = `Step ${current + 1} of ${steps.length}${isOverview ? ": the whole run" : ""}`;
   byId("title").textContent = step.title;
   byId("text").textContent = step.text;
   byId("guide").className = damaged ? "bad" : isLast ? "good" : "";
-  byId<HTMLButtonElement>("back").disabled = current === 0;
+  byId<HTMLButtonElement>("back").disabled = isOverview;
   const fix = damaged && preset.fix && !settings[preset.fix[0]] ? preset.fix : undefined;
   byId("next").textContent = fix?.[1] ?? (isLast ? "Start again" : "Next");
   byId("next").onclick = () => {
@@ -77,7 +78,8 @@ function show(index: number): void {
 
   const svg = byId<SVGElement>("diagram");
   const x = columns(result.lanes, svg.clientWidth);
-  draw(svg, result.timeline, x, step.at);
+  // Nothing has happened yet at the introduction's own instant, so its diagram would be empty.
+  draw(svg, result.timeline, x, isOverview ? END : step.at);
   const headings = [...x].map(([lane, at]) => {
     const heading = Object.assign(document.createElement("b"), {
       className: lane,

@@ -68,6 +68,26 @@ test("the page opens on its first step, shows tokens on writes, and its links ex
   for (const link of links) assert.ok(existsSync(new URL(link, import.meta.url)), link);
 });
 
+/** Runs in the page. Returns the diagram's labels at first, after "Next", and after "Back". */
+function labelsAroundFirstStep() {
+  const labels = () => [...document.querySelectorAll("svg .label")].map((label) => label.textContent);
+  const opening = labels();
+  document.getElementById("next").click();
+  const second = labels();
+  document.getElementById("back").click();
+  return { opening, second, back: labels() };
+}
+
+test("the page opens on the whole run, which its steps then draw from the start", limit, async () => {
+  const page = await browser.open(pathToFileURL(env.TENURE_SITE).href);
+  const { opening, second, back } = await page.call(`(${labelsAroundFirstStep})`);
+  await page.close();
+
+  for (const label of ["token 1", "write 110 #2", "write 20 #1"]) assert.ok(opening.includes(label), label);
+  assert.deepEqual(second, ["lock?", "token 1"]);
+  assert.deepEqual(back, opening);
+});
+
 test("a link opens the run at a step or an instant", limit, async () => {
   assert.match((await see("step=2")).steps, /^A gets the lock/);
   assert.match((await see("at=10")).steps, /^A freezes/);
