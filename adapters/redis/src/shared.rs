@@ -4,10 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Reply, RequestKind, Waiting};
 use tenure_dialects::{readers::MAX_READERS, redis::shared};
-use tenure_store::{
-    Admin, Answer, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Store,
-    StoreError,
-};
+use tenure_store::{Answer, Call, Executing, Profile, Store, StoreError, forward_store};
 
 use crate::{client::Client, queue};
 
@@ -40,37 +37,40 @@ impl SharedView {
 }
 
 impl Store for SharedView {
+    forward_store! {
+        profile: own,
+        guarantees: base,
+        scope: base,
+        execute: own,
+        inspect: base,
+        nodes: default,
+        fences: base,
+        // Leaders, renewals, permits and tickets work on exclusive leases.
+        leaders: default,
+        renewals: default,
+        pruner: default,
+        shared: own,
+        permits: default,
+        // Readers must not join the local queue of the store's writers.
+        instance: default,
+        admin: base,
+        tickets: default,
+        uses_background_thread: base,
+        is_closed: base,
+        lock_descriptor: default,
+    }
+
     fn profile(&self) -> Profile {
         let mut profile = Profile::new(Waiting::PollAndWatch, Duration::from_millis(1));
         profile.max_readers = MAX_READERS.try_into().ok();
         profile
     }
 
-    fn guarantees(&self) -> &Guarantees {
-        self.base.guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        self.base.scope()
-    }
-
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         self.client.forgetting_holder(call, self.execute(call))
     }
 
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.base.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.base.fences()
-    }
-
     fn shared(&self) -> Option<Arc<dyn Store>> {
         Some(Arc::new(self.clone()))
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.base.admin()
     }
 }

@@ -11,6 +11,7 @@ mod default_records;
 mod error;
 mod error_kind;
 mod fences;
+mod forward;
 mod guarantees;
 mod holder_info;
 mod inspection;

@@ -18,6 +18,7 @@ use crate::{
 /// A renewal must either keep every earlier promise (never move the expiry earlier), or always set
 /// exactly the requested TTL. Its reply can be lost or it can arrive late, so any other shortening
 /// could free the lock while the holder still relies on it.
+// A new method also needs its rows in `forward.rs`. A test checks that.
 #[doc(alias = "backend")]
 pub trait Store: fmt::Debug + Send + Sync + 'static {
     /// Returns the store's waiting mode, clock resolution and TTL range.
@@ -137,78 +138,7 @@ pub trait Store: fmt::Debug + Send + Sync + 'static {
 }
 
 impl<S: Store + ?Sized> Store for Arc<S> {
-    fn profile(&self) -> Profile {
-        (**self).profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        (**self).guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        (**self).scope()
-    }
-
-    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        (**self).execute(call)
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        (**self).inspect(lock)
-    }
-
-    fn nodes(&self) -> Option<&dyn Nodes> {
-        (**self).nodes()
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        (**self).fences()
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        (**self).leaders()
-    }
-
-    fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        (**self).renewals()
-    }
-
-    fn pruner(&self) -> Option<&dyn Pruner> {
-        (**self).pruner()
-    }
-
-    fn shared(&self) -> Option<Arc<dyn Store>> {
-        (**self).shared()
-    }
-
-    fn permits(&self) -> Option<&dyn Permits> {
-        (**self).permits()
-    }
-
-    fn instance(&self) -> usize {
-        (**self).instance()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        (**self).admin()
-    }
-
-    fn tickets(&self) -> Option<&dyn Tickets> {
-        (**self).tickets()
-    }
-
-    fn uses_background_thread(&self) -> bool {
-        (**self).uses_background_thread()
-    }
-
-    fn is_closed(&self) -> bool {
-        (**self).is_closed()
-    }
-
-    #[cfg(unix)]
-    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
-        (**self).lock_descriptor(lock)
-    }
+    crate::forward_store!(**self);
 }
 
 /// The future returned by [`Store::execute`].

@@ -1,5 +1,6 @@
 //! The tests of addresses and URLs, in one binary.
 
 mod address;
+mod forward;
 mod rotation;
 mod url;

@@ -1,8 +1,6 @@
 use std::sync::Arc;
 
-use tenure_store::{
-    Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Store,
-};
+use tenure_store::{Call, Executing, Store, forward_store};
 
 /// A store that has a shared mode.
 pub trait ReaderStore: Store + Clone {
@@ -22,35 +20,30 @@ impl<S: ReaderStore> SharedView<S> {
 }
 
 impl<S: ReaderStore> Store for SharedView<S> {
-    fn profile(&self) -> Profile {
-        self.0.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.0.guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        self.0.scope()
+    forward_store! {
+        profile: 0,
+        guarantees: 0,
+        scope: 0,
+        execute: own,
+        inspect: 0,
+        nodes: default,
+        fences: 0,
+        // Leaders, renewals, permits and tickets work on exclusive leases.
+        leaders: default,
+        renewals: default,
+        pruner: default,
+        shared: 0,
+        permits: default,
+        // Readers must not join the local queue of the store's writers.
+        instance: default,
+        admin: 0,
+        tickets: default,
+        uses_background_thread: 0,
+        is_closed: 0,
+        lock_descriptor: default,
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         self.0.execute_shared(call)
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.0.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.0.fences()
-    }
-
-    fn shared(&self) -> Option<Arc<dyn Store>> {
-        self.0.shared()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.0.admin()
     }
 }

@@ -12,12 +12,34 @@ use tenure_store::{
     Admin, AdminFuture, Admitting, BreakOutcome, Call, DefaultRecords, Executing, Fences,
     Guarantees, HolderInfo, HolderRecord, Inspecting, LeaderFuture, Leaders, LockName, LockStatus,
     NodeCall, NodeFuture, Nodes, Page, PermitFuture, Permits, Proclaiming, Profile, Pruner,
-    Pruning, RecordedGrant, Renewal, Renewals, Renewing, Store, StoreError,
+    Pruning, RecordedGrant, Renewal, Renewals, Renewing, Store, StoreError, forward_store,
 };
 
 use super::connection::Connection;
 
 impl Store for Connection {
+    forward_store! {
+        profile: own,
+        guarantees: own,
+        scope: own,
+        execute: own,
+        inspect: own,
+        nodes: own,
+        fences: own,
+        leaders: own,
+        renewals: own,
+        pruner: own,
+        shared: own,
+        permits: own,
+        // A client's clones share one `Connection`, so its address identifies them.
+        instance: default,
+        admin: own,
+        tickets: own,
+        uses_background_thread: own,
+        is_closed: own,
+        lock_descriptor: own,
+    }
+
     fn profile(&self) -> Profile {
         self.description.profile
     }

@@ -6,14 +6,9 @@ mod forward;
 mod link;
 mod tickets;
 
-#[cfg(unix)]
-use std::os::fd::OwnedFd;
 use std::{fmt, sync::Arc};
 
-use tenure_store::{
-    Admin, Call, ConnectError, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Nodes,
-    Permits, Profile, Pruner, Renewals, Store, Tickets,
-};
+use tenure_store::{ConnectError, Store, forward_store};
 
 use self::connection::Connection;
 pub(crate) use self::link::Opener;
@@ -66,81 +61,7 @@ impl Client {
 }
 
 impl Store for Client {
-    fn profile(&self) -> Profile {
-        self.connection.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.connection.guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        self.connection.scope()
-    }
-
-    fn instance(&self) -> usize {
-        self.connection.instance()
-    }
-
-    fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        self.connection.execute(call)
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.connection.inspect(lock)
-    }
-
-    fn nodes(&self) -> Option<&dyn Nodes> {
-        self.connection.nodes()
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.connection.fences()
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        self.connection.leaders()
-    }
-
-    fn renewals(&self) -> Option<Arc<dyn Renewals>> {
-        self.connection.renewals()
-    }
-
-    fn pruner(&self) -> Option<&dyn Pruner> {
-        self.connection.pruner()
-    }
-
-    fn shared(&self) -> Option<Arc<dyn Store>> {
-        self.connection.shared()
-    }
-
-    fn permits(&self) -> Option<&dyn Permits> {
-        self.connection.permits()
-    }
-
-    fn tickets(&self) -> Option<&dyn Tickets> {
-        self.connection.tickets()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.connection.admin()
-    }
-
-    fn uses_background_thread(&self) -> bool {
-        self.connection.uses_background_thread()
-    }
-
-    fn is_closed(&self) -> bool {
-        self.connection.is_closed()
-    }
-
-    #[cfg(unix)]
-    fn lock_descriptor(
-        &self,
-        lock: &LockName,
-    ) -> Result<Option<OwnedFd>, tenure_store::StoreError> {
-        self.connection.lock_descriptor(lock)
-    }
+    forward_store!(self.connection);
 }
 
 impl fmt::Debug for Client {

@@ -1,15 +1,9 @@
 //! How a shared hold is acquired.
 
-#[cfg(unix)]
-use std::os::fd::OwnedFd;
 use std::{sync::Arc, time::Duration};
 
 use tenure_core::{Access, Failure, Reply, RequestKind, Role, Wait};
-#[cfg(unix)]
-use tenure_store::StoreError;
-use tenure_store::{
-    Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Profile, Sharing, Store,
-};
+use tenure_store::{Call, Executing, LockName, Sharing, Store, forward_store};
 use tokio::time::{Instant, sleep};
 
 use super::{lease, permit_queue::PermitQueue};
@@ -92,12 +86,26 @@ struct Readers {
 }
 
 impl Store for Readers {
-    fn profile(&self) -> Profile {
-        self.view.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.store.guarantees()
+    forward_store! {
+        profile: view,
+        guarantees: store,
+        scope: store,
+        execute: own,
+        inspect: store,
+        nodes: default,
+        fences: store,
+        // A reader neither leads, nor shares a renewal or a ticket with exclusive leases.
+        leaders: default,
+        renewals: default,
+        pruner: default,
+        shared: default,
+        permits: default,
+        instance: store,
+        admin: store,
+        tickets: default,
+        uses_background_thread: default,
+        is_closed: store,
+        lock_descriptor: view,
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -121,30 +129,5 @@ impl Store for Readers {
                 }
             }
         })
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.store.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.store.fences()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.store.admin()
-    }
-
-    fn instance(&self) -> usize {
-        self.store.instance()
-    }
-
-    fn is_closed(&self) -> bool {
-        self.store.is_closed()
-    }
-
-    #[cfg(unix)]
-    fn lock_descriptor(&self, lock: &LockName) -> Result<Option<OwnedFd>, StoreError> {
-        self.view.lock_descriptor(lock)
     }
 }

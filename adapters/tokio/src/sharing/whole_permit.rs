@@ -6,10 +6,7 @@
 use std::sync::{Arc, Mutex, OnceLock};
 
 use tenure_core::{Nonce, PermitLease, ReadToken, Reply, RequestKind, Role, Wait};
-use tenure_store::{
-    Admin, Call, Executing, Fences, Guarantees, Inspecting, LockName, Notices, Profile, Store,
-    StoreError,
-};
+use tenure_store::{Call, Executing, Notices, Store, StoreError, forward_store};
 use tenure_support::locked;
 use tokio::{
     runtime::Handle,
@@ -167,12 +164,27 @@ struct PermitStore {
 }
 
 impl Store for PermitStore {
-    fn profile(&self) -> Profile {
-        self.store.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.store.guarantees()
+    forward_store! {
+        profile: store,
+        guarantees: store,
+        scope: store,
+        execute: own,
+        inspect: store,
+        nodes: default,
+        fences: store,
+        leaders: default,
+        // A batch would renew a plain lock of this name, and not the permit.
+        renewals: default,
+        pruner: default,
+        shared: default,
+        permits: default,
+        // A permit must not count as this process's holder of the lock on its name.
+        instance: default,
+        admin: store,
+        tickets: default,
+        uses_background_thread: default,
+        is_closed: store,
+        lock_descriptor: default,
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
@@ -187,22 +199,6 @@ impl Store for PermitStore {
             }
             Ok(reply.into())
         })
-    }
-
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.store.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.store.fences()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.store.admin()
-    }
-
-    fn is_closed(&self) -> bool {
-        self.store.is_closed()
     }
 }
 

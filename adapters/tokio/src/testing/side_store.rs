@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use tenure_core::{Reply, RequestKind};
-use tenure_store::{
-    Admin, Call, Executing, Fences, Guarantees, Inspecting, Leaders, LockName, Profile, Store,
-    Tickets,
-};
+use tenure_store::{Call, Executing, Store, forward_store};
 
 use super::participant::Participant;
 
@@ -49,16 +46,26 @@ impl SideStore {
 }
 
 impl Store for SideStore {
-    fn profile(&self) -> Profile {
-        self.inner.profile()
-    }
-
-    fn guarantees(&self) -> &Guarantees {
-        self.inner.guarantees()
-    }
-
-    fn scope(&self) -> Option<&str> {
-        self.inner.scope()
+    forward_store! {
+        profile: inner,
+        guarantees: inner,
+        scope: inner,
+        execute: own,
+        inspect: inner,
+        // Nodes, renewals and permits would bypass `execute`, which must see every request.
+        nodes: default,
+        fences: inner,
+        leaders: inner,
+        renewals: default,
+        pruner: inner,
+        shared: own,
+        permits: default,
+        instance: own,
+        admin: inner,
+        tickets: inner,
+        uses_background_thread: inner,
+        is_closed: inner,
+        lock_descriptor: inner,
     }
 
     fn instance(&self) -> usize {
@@ -76,28 +83,8 @@ impl Store for SideStore {
         })
     }
 
-    fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {
-        self.inner.inspect(lock)
-    }
-
-    fn fences(&self) -> Option<&dyn Fences> {
-        self.inner.fences()
-    }
-
-    fn leaders(&self) -> Option<&dyn Leaders> {
-        self.inner.leaders()
-    }
-
     fn shared(&self) -> Option<Arc<dyn Store>> {
         let participant = Arc::clone(&self.participant);
         Some(Arc::new(Self { participant, inner: self.inner.shared()? }))
-    }
-
-    fn tickets(&self) -> Option<&dyn Tickets> {
-        self.inner.tickets()
-    }
-
-    fn admin(&self) -> Option<&dyn Admin> {
-        self.inner.admin()
     }
 }
