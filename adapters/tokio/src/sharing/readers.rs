@@ -103,7 +103,7 @@ impl Store for Readers {
         instance: store,
         admin: store,
         tickets: default,
-        uses_background_thread: default,
+        uses_background_thread: store,
         is_closed: store,
         lock_descriptor: view,
     }
@@ -129,5 +129,23 @@ impl Store for Readers {
                 }
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tenure_memory::MemoryStore;
+
+    use super::*;
+    use crate::{Lock, connect_with};
+
+    /// Otherwise the readers in a store's queue wake at needless deadlines, and all ask the store if
+    /// those ahead of them stall for half a TTL.
+    #[tokio::test]
+    async fn readers_know_that_a_client_drives_them_in_the_background() {
+        let client = connect_with(|| async { Ok(MemoryStore::new()) }).await.unwrap();
+        let lock = Lock::builder(client, "orders").build().unwrap();
+        let readers = shared(lock.context(), true).unwrap().unwrap();
+        assert!(readers.store.uses_background_thread());
     }
 }

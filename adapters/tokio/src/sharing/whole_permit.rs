@@ -182,7 +182,7 @@ impl Store for PermitStore {
         instance: default,
         admin: store,
         tickets: default,
-        uses_background_thread: default,
+        uses_background_thread: store,
         is_closed: store,
         lock_descriptor: default,
     }
