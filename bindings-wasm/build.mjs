@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 
 import { assertServes, bindingsType, factory } from "./bindgen/glue.mjs";
 import { declarations } from "./bindgen/types.mjs";
+import { writeNodeChunks } from "./node-chunks.mjs";
 
 const nodeModules = resolve(argv[2]);
 const folder = resolve(argv[3]);
@@ -66,6 +67,7 @@ for (const file of ["dist/slim.d.ts", "dist/cjs/slim.d.ts"]) {
   if (!alias.test(text)) throw new Error(`${file} does not declare LockManager as expected`);
   await writeFile(file, text.replace(alias, "export { Manager as LockManager };"));
 }
+await writeNodeChunks(nodeModules);
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
 for (const licence of ["LICENSE-MIT", "LICENSE-APACHE"]) await copyFile(`../${licence}`, `dist/${licence}`);
 

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { LockManager, StoreError } from "tenure";
-
 import { inner } from "./inner.mjs";
 import { memory } from "./portable/memory-store.mjs";
+
+const { LockManager, StoreError } = await inner("entries/index");
 
 const limit = { timeout: 60_000 };
 

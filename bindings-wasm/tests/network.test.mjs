@@ -80,6 +80,7 @@ test("the built-in Redis client has keepalives", limit, async (t) => {
 describe("a slow connect", { concurrency: true }, () => {
   test("ends at connect_timeout on every store", limit, async (t) => {
     const link = Object.assign(await linkTo(t, cache.port), { holding: true });
+    await inner("entries/index");
     const { storeFromUrl } = await inner("stores/url");
     const [address, options] = [`${link.host}?connect_timeout=50ms`, { onWarning: assert.fail }];
     const stores = [

@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 
+import { inner } from "./inner.mjs";
 import { between, chance, installFakeTime, now, oneOf, sleep } from "./simulation/time.mjs";
 
 installFakeTime();
-const { LockManager, memory } = await import("tenure");
+const { LockManager, memory } = await inner("entries/index");
 const { LOCK, World } = await import("./simulation/world.mjs");
 const { POLL, checkHealthy, checkSlotsAreUsed, checkWritersKeepTheirPlace } = await import("./simulation/oracles.mjs");
 const { disturb, inWorker, network, scenario, times, waited } = await import("./simulation/scenario.mjs");

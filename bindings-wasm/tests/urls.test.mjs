@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import "tenure";
-
 import { inner } from "./inner.mjs";
 
+await inner("entries/index");
 const { normalise } = await inner("stores/spelling");
 const { storeFromUrl } = await inner("stores/url");
 

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { inner } from "./inner.mjs";
 import { between, chance, installFakeTime, now, oneOf, simulate, sleep } from "./simulation/time.mjs";
 
 installFakeTime();
-const { LockManager, fromFunction, memory } = await import("tenure");
+const { LockManager, fromFunction, memory } = await inner("entries/index");
 const { World } = await import("./simulation/world.mjs");
 const { POLL, checkHealthy, checkProgress, longestPause } = await import("./simulation/oracles.mjs");
 const { disturb, inWorker, network, scenario, times, waited } = await import("./simulation/scenario.mjs");

@@ -1,9 +1,8 @@
 // The network between one process and the store.
-import { StoreError } from "tenure";
-
 import { inner } from "../inner.mjs";
 import { between, chance, now, sleep } from "./time.mjs";
 
+const { StoreError } = await inner("entries/index");
 const { setPace } = await inner("stores/fast-pollers");
 const { openPermit } = await inner("stores/permit");
 const { acquireInTurn } = await inner("stores/reservations");

@@ -1,14 +1,13 @@
 // Processes that contend for one lock, and the record of what happened.
 import assert from "node:assert/strict";
 
-import { LockManager, memory } from "tenure";
-
 import { inner } from "../inner.mjs";
 import { Link } from "./link.mjs";
 import { PermitServer, slotName } from "./permit-server.mjs";
 import { ReservationServer } from "./reservation-server.mjs";
 import { between, now, sleep } from "./time.mjs";
 
+const { LockManager, memory } = await inner("entries/index");
 const { recording } = await inner("admin/identify");
 
 export const LOCK = "lock";

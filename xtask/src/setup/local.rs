@@ -120,7 +120,8 @@ impl NpmTree {
 
 const NPM_STAMP: &str = "node_modules/.installed";
 
-/// Installs the TypeScript compiler into the target folder, and returns its `node_modules`.
+/// Installs the TypeScript compiler and Rollup into the target folder, and returns their
+/// `node_modules`.
 pub(crate) fn install_typescript() -> Result<PathBuf> {
     let tree = NpmTree::TypeScript;
     if !tree.is_installed() {
@@ -129,12 +130,12 @@ pub(crate) fn install_typescript() -> Result<PathBuf> {
     Ok(tree.folder().join("node_modules"))
 }
 
-/// Removes all other packages from a `package.json`. `npm ci` then takes the versions from the
-/// whole lock file, and skips its other packages.
+/// Keeps only the packages in a `package.json` that the build needs. `npm ci` then takes the
+/// versions from the whole lock file, and skips its other packages.
 fn keep_only_typescript(manifest: &Path) -> Result<()> {
     let mut json: Value = serde_json::from_slice(&fs::read(manifest)?)?;
     let packages = json["devDependencies"].as_object_mut().context("no devDependencies")?;
-    packages.retain(|name, _| name == "typescript" || name == "@types/node");
+    packages.retain(|name, _| ["typescript", "@types/node", "rollup"].contains(&name.as_str()));
     Ok(fs::write(manifest, json.to_string())?)
 }
 
