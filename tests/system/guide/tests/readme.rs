@@ -39,6 +39,18 @@ fn every_block_is_run_by_a_test() -> Result<()> {
     Ok(())
 }
 
+/// The README says that these programs wait for each other.
+#[test]
+fn all_languages_take_the_same_lock() -> Result<()> {
+    for block in markdown::blocks(&page(README)?) {
+        if ["Shell", "Python", "JavaScript", "Rust"].contains(&&*block.heading) {
+            assert!(block.code.contains(REDIS), "{}", block.heading);
+            assert!(block.code.contains("nightly"), "{}", block.heading);
+        }
+    }
+    Ok(())
+}
+
 #[test]
 fn the_shell_example_acquires_and_releases() -> Result<()> {
     let server = redis::start(&[])?;
