@@ -49,11 +49,13 @@ const libraries = {
 
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
 
-/** Returns pairs per second, and the CPU time of each in µs. */
+let names = 0;
+
+/** Returns pairs per second, and the CPU time of each in µs. Each pair has a new name, as for one lock per order. */
 async function uncontended([acquire]) {
   const [start, cpu] = [performance.now(), process.cpuUsage()];
   let count = 0;
-  for (; performance.now() < start + ROUND_MS; count++) await (await acquire("pairs")).release();
+  for (; performance.now() < start + ROUND_MS; count++) await (await acquire(`pair:${names++}`)).release();
   const { user, system } = process.cpuUsage(cpu);
   return { rate: (count * 1_000) / (performance.now() - start), cpu: (user + system) / count };
 }

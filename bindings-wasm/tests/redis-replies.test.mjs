@@ -77,11 +77,12 @@ for (const [title, open] of Object.entries(clients)) {
     for (const [index, stray] of STRAYS.entries()) {
       const proxy = await editingProxy(t, port);
       const store = open(t, proxy);
-      // This loads the script. The next request for the name also takes the path of a repeated command.
+      // This loads the script. Later requests repeat its command, unless their name is unusual.
+      const own = index % 2 === 0 ? `own${index}` : `own:__tenure:${index}`;
       assert.equal((await acquire(store, "held", 1n)).kind, "busy");
 
       shiftReplies(proxy, stray);
-      const results = await Promise.allSettled([acquire(store, `own${index}`, 2n), acquire(store, "held", 3n)]);
+      const results = await Promise.allSettled([acquire(store, own, 2n), acquire(store, "held", 3n)]);
       const outcomes = results.map(({ value, reason }) => value?.kind ?? reason.failure.kind);
       assert.deepEqual(outcomes, ["unknown", "unknown"], stray);
 

@@ -13,7 +13,7 @@ import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.
 import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { garbledError } from "./garbled.js";
-import { LastCommands } from "./last-commands.js";
+import { LastCommands, usualReply } from "./last-commands.js";
 import type { Answer, Command, Connection, Location, Timeout, Transport } from "./transport.js";
 
 type Operation =
@@ -68,12 +68,13 @@ export class RedisServer {
   readonly #warn: Warn;
   readonly #check: SelfCheck;
   readonly #queries: OptionalQueries;
-  readonly #lastCommands = new LastCommands();
+  readonly #lastCommands: LastCommands;
   #isClosed = false;
 
   constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
     this.#transport = transport;
     this.keyspace = keyspace;
+    this.#lastCommands = new LastCommands(keyspace);
     this.#warn = warn;
     this.#check = new SelfCheck(warn, transport.connectTimeout);
     this.#queries = new OptionalQueries(transport.silence);
@@ -142,8 +143,9 @@ export class RedisServer {
         return filter ? filter(last) : last;
       };
       try {
-        const asked = { keyspace: this.keyspace, ...question } as Dialects[Name]["question"];
-        const result = await converse(operation, asked, send, last);
+        const usual = repeated && (usualReply(request!.request, last!) as Dialects[Name]["result"] | undefined);
+        // A usual reply is awaited too, or it would be accepted before an earlier reply is found to be garbled.
+        const result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
         if (connection.isGarbled) throw garbledError();
         // A second copy of a release finds the lease gone, which is no sign of a loss.
         const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
@@ -206,7 +208,11 @@ export class RedisServer {
   }
 
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
-    return firstMessage(operation, { keyspace: this.keyspace, ...question } as Dialects[Name]["question"]);
+    return firstMessage(operation, this.#inKeyspace(question));
+  }
+
+  #inKeyspace<Name extends Operation>(question: Question<Name>): Dialects[Name]["question"] {
+    return { keyspace: this.keyspace, ...question } as Dialects[Name]["question"];
   }
 
   async #subscribe(listener: Listener): Promise<void> {
