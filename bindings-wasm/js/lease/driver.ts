@@ -59,7 +59,9 @@ export interface Timing {
 
 /** Returns the settings of a machine for this store. */
 export function configFor({ waiting, quantum, polling }: Store, timing: Timing): Config {
-  return { ...timing, margin: UNCOUNTED, waiting, quantum, ...polling, retryRefusals: true };
+  // This runs for every lease, and in V8 a spread that other fields follow is many times slower.
+  const { term, grace, drift, attemptTimeout } = timing;
+  return { term, grace, drift, attemptTimeout, margin: UNCOUNTED, waiting, quantum, retryRefusals: true, ...polling };
 }
 
 interface Flight {

@@ -9,9 +9,14 @@ type Fields = Record<string | number, unknown>;
 
 const MAX_TOKEN = 2n ** 63n - 1n;
 
+/** The size of the table of field names. A lock looks up about two hundred, and a `Map` is too slow for that. */
+const RECENT_FIELDS = 1_024;
+
 /** Returns the imports for one instance. `memory` is called only after the instance exists. */
 export function createHost(memory: () => WebAssembly.Memory) {
   const cache = new Map<number, string[]>();
+  const recentAddresses = new Int32Array(RECENT_FIELDS);
+  const recentFields = Array<string>(RECENT_FIELDS).fill("");
   const stack: Fields[] = [];
   let top: Fields = {};
   let error: Error | undefined;
@@ -27,7 +32,18 @@ export function createHost(memory: () => WebAssembly.Memory) {
     return found;
   }
 
-  const field = (key: number) => (key < 0 ? ~key : names(key)[0]!);
+  /** Returns an array's index, or the first name at an address. */
+  function field(key: number): string | number {
+    if (key < 0) return ~key;
+
+    const slot = key % RECENT_FIELDS;
+    if (recentAddresses[slot] !== key) {
+      recentAddresses[slot] = key;
+      recentFields[slot] = names(key)[0]!;
+    }
+    return recentFields[slot]!;
+  }
+
   const get = (key: number) => top[field(key)];
 
   function put(key: number, value: unknown): void {
