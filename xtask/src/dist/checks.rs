@@ -1,4 +1,4 @@
-//! The long suite's part `dist`: builds the release files, and uses them as their users do.
+//! Builds the release files and uses them as their users do, mainly for the long suite's part `dist`.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, Result};
 
 use super::{
-    checksums, command, folders, plan,
+    c_kit, checksums, command, folders, plan,
     platform::{AARCH64_MUSL, X86_64_MUSL},
 };
 use crate::{
@@ -43,6 +43,18 @@ pub(crate) fn steps(report: &mut Report) {
     let mut tests = command::without_stores(cargo_test(&["--test=integration"]));
     tests.arg("--features=sqlite").env("TENURE", &tenure);
     report.tests("dist: the command's tests, on the static executable", &mut tests);
+}
+
+/// Writes the kit's archive as `cargo xtask dist c-kit` does, and replaces `folder` with its
+/// contents.
+pub(crate) fn build_and_unpack_kit(folder: &Path) -> Result<()> {
+    plan::write(&["c-kit"])?;
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    fs::create_dir_all(folder)?;
+    let mut tar = shell::command("tar");
+    run(tar.arg("-xzf").arg(c_kit::name().path()).arg("--strip-components=1").current_dir(folder))
 }
 
 /// Checks that the Python source distribution installs and takes a lock. To save time, this builds

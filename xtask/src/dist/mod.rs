@@ -1,7 +1,7 @@
 //! Writes the release files and their checksums into `target/dist`. Nothing is published.
 
 mod archive;
-pub(crate) mod c_kit;
+mod c_kit;
 mod c_libraries;
 mod checks;
 mod checksums;
@@ -15,6 +15,6 @@ mod plan;
 mod platform;
 
 pub(crate) use self::{
-    checks::{link_all_programs_but_rust, steps},
+    checks::{build_and_unpack_kit, link_all_programs_but_rust, steps},
     plan::write,
 };

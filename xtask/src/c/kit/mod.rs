@@ -19,7 +19,7 @@ use crate::{dist, report::Report, shell::target};
 pub(crate) fn steps(report: &mut Report) {
     let kit = target().join("c-kit/unpacked");
     let is_built = report.passes(|report| {
-        report.step("C kit: the archive", || dist::c_kit::build_and_unpack(&kit));
+        report.step("C kit: the archive", || dist::build_and_unpack_kit(&kit));
     });
     if !is_built {
         return;
