@@ -29,7 +29,7 @@ pub(crate) fn record(name: &str, commands: &[&str]) -> Result<()> {
 /// Returns the log `name`. If it is missing, the error names the command that writes it.
 pub(crate) fn read(name: &str) -> Result<String> {
     let writer = match name {
-        "fuzz" => "fuzz --seconds N",
+        "fuzz" => "fuzz --seconds N --record",
         "model-deep" => "model --deep",
         "mutants" => "mutants",
         part => &format!("verification {part}"),

@@ -14,8 +14,10 @@ use crate::{
     fuzz_log::{self, Run},
     report::{self, Report},
     setup,
-    shell::{command, root, run, success, target},
+    shell::{cargo, command, root, run, success, target},
 };
+
+const USAGE: &str = "usage: `fuzz --seconds N [TARGET] [--record]` or `fuzz --minimise [TARGET]`";
 
 const TARGETS: [&str; 22] = [
     "lease",
@@ -53,43 +55,87 @@ const CORPUS_BYTES: u64 = 100_000;
 /// How much of libFuzzer's log to print after a failure.
 const LOG_LINES: usize = 40;
 
-/// Runs `cargo xtask fuzz` with `--seconds N [TARGET]` or `--minimise [TARGET]`.
+/// What `cargo xtask fuzz` was asked to do, with one target or all.
+#[derive(Debug, PartialEq, Eq)]
+enum Task<'a> {
+    Fuzz { seconds: u64, target: Option<&'a str>, figures: Figures },
+    Minimise { target: Option<&'a str> },
+}
+
+/// What becomes of a successful run's figures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Figures {
+    Print,
+    /// They also replace the target's row in `docs/figures/fuzz.txt`, which git tracks.
+    Record,
+}
+
+/// Runs `cargo xtask fuzz`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
-    match *args {
-        ["--seconds", seconds] => {
-            let seconds = seconds.parse()?;
-            report::of(|report| steps(report, seconds))
+    match parse(args)? {
+        Task::Fuzz { seconds, target: None, figures } => {
+            report::of(|report| fuzz_all(report, seconds, figures))
         }
-        ["--seconds", seconds, target] => {
-            let seconds = seconds.parse()?;
-            report::of(|report| step(report, target, seconds))
+        Task::Fuzz { seconds, target: Some(target), figures } => {
+            report::of(|report| step(report, target, seconds, figures))
         }
-        ["--minimise"] => report::of(|report| {
+        Task::Minimise { target: None } => report::of(|report| {
             for target in TARGETS {
                 report.step(&format!("fuzz: the corpus of {target}"), || merge(target));
             }
         }),
-        ["--minimise", target] if TARGETS.contains(&target) => merge(target),
-        _ => bail!("usage: `fuzz --seconds N [TARGET]` or `fuzz --minimise [TARGET]`"),
+        Task::Minimise { target: Some(target) } => merge(target),
     }
 }
 
-/// Runs each target for an equal share of `seconds`. A failing input is saved in `fuzz/crashes`,
-/// which the tests replay.
+/// Runs each target for an equal share of `seconds`, and changes no tracked file. A failing input is
+/// saved as a new file in `fuzz/crashes`, which the tests replay.
 pub(crate) fn steps(report: &mut Report, seconds: u64) {
+    fuzz_all(report, seconds, Figures::Print);
+}
+
+fn parse<'a>(args: &[&'a str]) -> Result<Task<'a>> {
+    let figures = if args.contains(&"--record") { Figures::Record } else { Figures::Print };
+    let args: Vec<_> = args.iter().copied().filter(|arg| *arg != "--record").collect();
+    match args.as_slice() {
+        ["--seconds", seconds, target @ ..] => {
+            let seconds = seconds.parse().context(USAGE)?;
+            Ok(Task::Fuzz { seconds, target: parse_target(target)?, figures })
+        }
+        ["--minimise", target @ ..] if figures == Figures::Print => {
+            Ok(Task::Minimise { target: parse_target(target)? })
+        }
+        _ => bail!(USAGE),
+    }
+}
+
+fn parse_target<'a>(args: &[&'a str]) -> Result<Option<&'a str>> {
+    match *args {
+        [] => Ok(None),
+        [target] if TARGETS.contains(&target) => Ok(Some(target)),
+        [_] => bail!("no such target; there are {}", TARGETS.join(", ")),
+        _ => bail!(USAGE),
+    }
+}
+
+fn fuzz_all(report: &mut Report, seconds: u64, figures: Figures) {
     for target in TARGETS {
-        step(report, target, seconds.div_ceil(TARGETS.len() as u64));
+        step(report, target, seconds.div_ceil(TARGETS.len() as u64), figures);
     }
 }
 
-fn step(report: &mut Report, target: &str, seconds: u64) {
-    report.step(&format!("fuzz: {target}, {seconds} s"), || fuzz(target, seconds));
+fn step(report: &mut Report, target: &str, seconds: u64, figures: Figures) {
+    report.step(&format!("fuzz: {target}, {seconds} s"), || {
+        let run = fuzz(target, seconds)?;
+        println!("{target}: {} executions", run.executions);
+        match figures {
+            Figures::Print => Ok(()),
+            Figures::Record => fuzz_log::record(target, run),
+        }
+    });
 }
 
-fn fuzz(target: &str, seconds: u64) -> Result<()> {
-    if !TARGETS.contains(&target) {
-        bail!("no such target; there are {}", TARGETS.join(", "));
-    }
+fn fuzz(target: &str, seconds: u64) -> Result<Run> {
     let log = folder().join(format!("{target}.log"));
     let crashes = root().join("fuzz/crashes").join(target);
     for needed in [&corpus(target), &found(target), &crashes] {
@@ -119,8 +165,7 @@ fn fuzz(target: &str, seconds: u64) -> Result<()> {
     let executions =
         log.lines().find_map(|line| line.strip_prefix("stat::number_of_executed_units:"));
     let executions = executions.context("libFuzzer printed no figures")?.trim().parse()?;
-    println!("{target}: {executions} executions");
-    fuzz_log::record(target, Run { executions, seconds, cpu_seconds, origin })
+    Ok(Run { executions, seconds, cpu_seconds, origin })
 }
 
 /// Replaces the committed corpus with a small selection from it and from the inputs found since.
@@ -176,6 +221,7 @@ fn replace_corpus(target: &str, merged: &Path) -> Result<()> {
 /// halve the speed.
 fn build(name: &str) -> Result<()> {
     let mut fuzz = command(setup::CARGO_FUZZ.program()?);
+    lock_file_is_current()?;
     fuzz.args(["build", "--fuzz-dir", "fuzz", "--sanitizer", "none", name]);
     // Tracing comparisons takes two thirds of this target's time, and its corpus has valid lists.
     if name == "readers" {
@@ -183,6 +229,14 @@ fn build(name: &str) -> Result<()> {
     }
     // libFuzzer's instrumentation is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
     run(fuzz.env("RUSTC_BOOTSTRAP", "1").env("CARGO_TARGET_DIR", folder()))
+}
+
+/// Fails if a build would rewrite `fuzz/Cargo.lock`. cargo-fuzz has no `--locked`.
+fn lock_file_is_current() -> Result<()> {
+    run(&mut cargo(["fetch", "--locked", "--manifest-path=fuzz/Cargo.toml"])).context(
+        "if fuzz/Cargo.lock is out of date, run \
+         `cargo update --workspace --manifest-path fuzz/Cargo.toml`",
+    )
 }
 
 fn program(name: &str) -> PathBuf {
@@ -210,4 +264,29 @@ fn corpus(target: &str) -> PathBuf {
 /// Returns the folder of the inputs that were found on this machine. [`merge`] selects from them.
 fn found(target: &str) -> PathBuf {
     folder().join("found").join(target)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figures_are_recorded_only_on_request() {
+        let fuzz = |target, figures| Task::Fuzz { seconds: 9, target, figures };
+        for (args, task) in [
+            ("--seconds 9", fuzz(None, Figures::Print)),
+            ("--seconds 9 lease", fuzz(Some("lease"), Figures::Print)),
+            ("--seconds 9 --record", fuzz(None, Figures::Record)),
+            ("--record --seconds 9 lease", fuzz(Some("lease"), Figures::Record)),
+        ] {
+            assert_eq!(parse(&args.split(' ').collect::<Vec<_>>()).unwrap(), task, "{args}");
+        }
+    }
+
+    #[test]
+    fn other_arguments_are_refused() {
+        for args in ["--record", "--minimise --record", "--seconds", "--seconds 9 --recrod"] {
+            assert!(parse(&args.split(' ').collect::<Vec<_>>()).is_err(), "{args}");
+        }
+    }
 }

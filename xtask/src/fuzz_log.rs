@@ -1,4 +1,4 @@
-//! The log of the last successful run of each fuzz target.
+//! The log of the last recorded run of each fuzz target.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -9,7 +9,7 @@ use crate::figures;
 const LOG: &str = "fuzz";
 
 const HEADER: &str = "\
-# The last successful run of each fuzz target, written by `cargo xtask fuzz`.
+# The last recorded run of each fuzz target, written by `cargo xtask fuzz --record`.
 # Columns: target, executions, seconds, seconds of CPU time, origin.
 ";
 

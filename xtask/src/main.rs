@@ -122,8 +122,9 @@ Single steps
                           Lua scripts and SQL statements, or those that contain TEXT
   mutants [--from FOLDER…]
                           run cargo-mutants on the core, or read earlier runs from the folders
-  fuzz --seconds N [TARGET]
-                          fuzz all targets or one; `fuzz --minimise` updates the corpus
+  fuzz --seconds N [TARGET] [--record]
+                          fuzz all targets or one; --record writes the figures to
+                          docs/figures/fuzz.txt, and `fuzz --minimise` updates the corpus
   chaos [--store NAME] [--seed N] [--seconds N]
                           writers under a lock with injected faults; draws target/chaos/NAME.svg
   chaos sharing [--store NAME] [--seed N] [--seconds N]

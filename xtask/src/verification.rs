@@ -8,7 +8,7 @@ use crate::{figures, sabotage::mutant, shell::root};
 
 const PAGE: &str = "docs/verification/README.md";
 
-/// Each log's name and commands. `fuzz`, `model --deep` and `mutants` write their own logs.
+/// Each log's name and commands. `fuzz --record`, `model --deep` and `mutants` write their own logs.
 const PARTS: &[(&str, &[&str])] = &[
     ("simulation", &["sim --seeds 100000"]),
     (
