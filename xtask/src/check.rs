@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use crate::{
     api, bench, docs,
     install_table::missing_tools,
-    invariants, links, linters, lite, mutants, portable_command,
+    invariants, links, linters, lite, mutants, package, portable_command,
     report::Report,
     sabotage,
     setup::{CARGO_DENY, CARGO_HACK},
@@ -48,6 +48,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format", || run(&mut cargo(["fmt", "--all", "--check"])));
     report.step("check: format of tenure-lite's examples", lite::examples_are_formatted);
     report.step("check: the core stands alone", core_has_no_dependencies);
+    report.step("check: the published crates pin each other", package::versions_are_pinned);
     report.step("check: the invariants' tests", invariants::check);
     report.step("check: the docs' links", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);

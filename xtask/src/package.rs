@@ -34,6 +34,16 @@ pub(crate) struct Crate {
     version: String,
     publish: Option<Vec<String>>,
     metadata: Value,
+    dependencies: Vec<Dependency>,
+}
+
+#[derive(Deserialize)]
+struct Dependency {
+    name: String,
+    /// The versions that it admits, or `*` if it names none.
+    req: String,
+    /// `dev` or `build`, unless it is an ordinary dependency.
+    kind: Option<String>,
 }
 
 impl Crate {
@@ -52,6 +62,30 @@ pub(crate) fn published() -> Result<Vec<Crate>> {
     let metadata = output(&mut cargo(["metadata", "--no-deps", "--format-version=1"]))?;
     let Metadata { packages } = serde_json::from_str(&metadata)?;
     Ok(packages.into_iter().filter(|package| package.publish.is_none()).collect())
+}
+
+/// Checks that the published crates ask for exactly each other's version. They share hidden API,
+/// which may change in any release.
+pub(crate) fn versions_are_pinned() -> Result<()> {
+    let loose = loose_dependencies(&published()?);
+    ensure!(loose.is_empty(), "pin these in the workspace's Cargo.toml:\n{}", loose.join("\n"));
+    Ok(())
+}
+
+fn loose_dependencies(crates: &[Crate]) -> Vec<String> {
+    let mut loose = Vec::new();
+    for package in crates {
+        for Dependency { name, req, kind } in &package.dependencies {
+            let Some(needed) = crates.iter().find(|other| other.name == *name) else { continue };
+            let exact = format!("={}", needed.version);
+            // Cargo leaves a dev-dependency without a version out of the package.
+            let is_left_out = kind.as_deref() == Some("dev") && req == "*";
+            if *req != exact && !is_left_out {
+                loose.push(format!("{} asks for {name} {req}, not {exact}", package.name));
+            }
+        }
+    }
+    loose
 }
 
 /// Packages every published crate into `target/package`, and returns the crates.
@@ -172,4 +206,36 @@ fn cargo_in(folder: &Path) -> Command {
     let mut cargo = cargo([]);
     cargo.current_dir(folder).env("CARGO_TARGET_DIR", target().join("outside"));
     cargo
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_published_crates_pin_each_other() {
+        versions_are_pinned().unwrap();
+    }
+
+    #[test]
+    fn only_an_exact_version_of_another_published_crate_is_a_pin() {
+        let is_loose = |name: &str, req: &str, kind: Option<&str>| {
+            let dependency = json!({ "name": name, "req": req, "kind": kind });
+            let crates = json!([
+                { "name": "low", "version": "1.2.3", "metadata": null, "dependencies": [] },
+                { "name": "high", "version": "1.2.3", "metadata": null, "dependencies": [dependency] },
+            ]);
+            !loose_dependencies(&serde_json::from_value::<Vec<Crate>>(crates).unwrap()).is_empty()
+        };
+
+        for req in ["^1.2.3", "=1.2", "=1.2.2", "*"] {
+            assert!(is_loose("low", req, None), "{req}");
+        }
+        assert!(is_loose("low", "^1.2.3", Some("dev")));
+        assert!(!is_loose("low", "=1.2.3", None));
+        assert!(!is_loose("low", "*", Some("dev")));
+        assert!(!is_loose("foreign", "^1", None));
+    }
 }
