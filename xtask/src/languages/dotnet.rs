@@ -98,6 +98,9 @@ pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Re
     for package in ["Tenure", "Tenure.Hosting"] {
         run(dotnet()?.args(["add", "package", package, "--source"]).arg(packages))?;
     }
+    let resolved = fs::read_to_string(app.join("obj/project.assets.json"))?;
+    let pin = format!(r#""Tenure": "[{}]""#, env!("CARGO_PKG_VERSION"));
+    ensure!(resolved.contains(&pin), "Tenure.Hosting admits other versions of Tenure");
 
     fs::write(app.join("Slip.cs"), MISSING_AWAIT)?;
     let log = output(dotnet()?.args(["build", "--disable-build-servers", "--output=built"]))?;
