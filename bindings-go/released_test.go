@@ -7,14 +7,19 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"tenure"
 )
+
+var modulePath = reflect.TypeOf((*tenure.Store)(nil)).Elem().PkgPath()
 
 // With TENURE_RECORD=FOLDER, this test first writes the current listing into that folder.
 func TestTheReleasedAPIRemains(t *testing.T) {
-	pkg, err := importer.ForCompiler(token.NewFileSet(), "source", nil).Import("tenure")
+	pkg, err := importer.ForCompiler(token.NewFileSet(), "source", nil).Import(modulePath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +129,7 @@ func interfaceFacts(named types.Type, scope *types.Scope) (facts []string) {
 func typeText(of types.Type) string {
 	signature, isFunc := of.(*types.Signature)
 	if !isFunc {
-		return types.TypeString(of, nil)
+		return types.TypeString(of, qualifier)
 	}
 	list := func(tuple *types.Tuple, variadic bool) string {
 		parts := make([]string, tuple.Len())
@@ -137,4 +142,12 @@ func typeText(of types.Type) string {
 		return strings.Join(parts, ", ")
 	}
 	return fmt.Sprintf("func(%s) (%s)", list(signature.Params(), signature.Variadic()), list(signature.Results(), false))
+}
+
+// qualifier names this package as the listings do, whatever the module's path is.
+func qualifier(pkg *types.Package) string {
+	if pkg.Path() == modulePath {
+		return pkg.Name()
+	}
+	return pkg.Path()
 }

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::{
     go_databases,
-    go_toolchain::{SOURCE, WORK_FOLDER, in_module, tool},
+    go_toolchain::{SOURCE, WORK_FOLDER, in_module, module_path, tool},
     newcomer,
 };
 use crate::{
@@ -69,7 +69,7 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
         // threads when other processes delay theirs.
         let alone = "NeedFewThreads";
         queues.waiting.push(job(package, format!("-test.skip={alone}")));
-        if package == "tenure" {
+        if package == module_path(root())? {
             queues.alone.push(job("the number of threads", format!("-test.run={alone}")));
         }
     }
@@ -136,8 +136,10 @@ fn static_executable() -> Result<()> {
 fn new_module() -> Result<TempDir> {
     let outside = tempfile::tempdir()?;
     fs::write(outside.path().join("main.go"), newcomer::example(SOURCE, "go")?)?;
-    let replace = format!("-replace=tenure={}", root().join(SOURCE).display());
-    let edit = ["mod", "edit", "-require=tenure@v0.0.0", &replace];
+    let module = module_path(root())?;
+    let require = format!("-require={module}@v0.0.0");
+    let replace = format!("-replace={module}={}", root().join(SOURCE).display());
+    let edit = ["mod", "edit", &require, &replace];
     for args in [&["mod", "init", "nightly"][..], &edit] {
         run(tool("go")?.args(args).current_dir(&outside))?;
     }

@@ -6,9 +6,9 @@ use std::os::unix::fs::symlink;
 use std::os::windows::fs::symlink_dir as symlink;
 use std::{ffi::OsString, fs, process::Command};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
-use super::go_toolchain::{SOURCE, WORK_FOLDER, in_module, tool};
+use super::go_toolchain::{SOURCE, WORK_FOLDER, in_module, module_path, tool};
 use crate::{
     jobs::{Harness, Job, Queues},
     python,
@@ -94,9 +94,9 @@ fn with_drivers() -> Result<Command> {
     Ok(go)
 }
 
-/// Makes the module the package `tenure` of a GOPATH.
+/// Makes the module a package of a GOPATH.
 fn link_module() -> Result<()> {
-    let sources = WORK_FOLDER.emptied("gopath")?.join("src");
-    fs::create_dir(&sources)?;
-    Ok(symlink(root().join(SOURCE), sources.join("tenure"))?)
+    let link = WORK_FOLDER.emptied("gopath")?.join("src").join(module_path(root())?);
+    fs::create_dir_all(link.parent().context("the module's path is empty")?)?;
+    Ok(symlink(root().join(SOURCE), link)?)
 }

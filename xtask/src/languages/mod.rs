@@ -3,6 +3,6 @@
 pub(crate) mod dotnet;
 pub(crate) mod go;
 mod go_databases;
-mod go_toolchain;
+pub(crate) mod go_toolchain;
 pub(crate) mod newcomer;
 mod workplace;
