@@ -50,6 +50,7 @@ mod readme;
 mod record_release;
 mod releases;
 mod report;
+mod repository;
 mod sabotage;
 mod servers;
 mod setup;
@@ -164,6 +165,8 @@ Other
                           npm and NuGet packages; the target `nuget` packs the latter again, and
                           `c-kit` builds only the kit
   package                 package every published crate into target/package
+  repository URL          write the repository's web address into the manifests of all packages,
+                          and rename the Go module after it
   servers [NAME] [-- COMMAND]
                           start redis, postgres, mariadb, etcd, zookeeper, azurite, azurite-table,
                           cosmos or minio, and run COMMAND with its URL in TENURE_STORE
@@ -193,6 +196,7 @@ fn main() -> ExitCode {
         ["release"] => record_release::run_on_head(),
         ["dist", targets @ ..] => dist::write(targets),
         ["package"] => package::all().map(drop),
+        ["repository", url] => repository::run(url),
         ["check"] => report::of(check::steps),
         ["check", "--ci"] => report::of(check::lints),
         ["check", "--compiling"] => report::of(check::compiling_steps),
