@@ -69,7 +69,7 @@ fn ruff(python: PathBuf) -> Result<()> {
     for tool in [&["ruff", "check"][..], &["ruff", "format", "--check"]] {
         let mut ruff = command(&python);
         ruff.current_dir(root().join("bindings-python")).arg("-m").args(tool);
-        run(ruff.args(["--config", "pyproject.toml", "../bindings-go/_databases"]))?;
+        run(ruff.args(["--config", "pyproject.toml", "../bindings-go/_databases", "../.github"]))?;
     }
     on_python_sources(&python, &["ruff", "check"], "--config")?;
     on_python_sources(&python, &["ruff", "format", "--check"], "--config")

@@ -62,6 +62,8 @@ mod timing;
 mod verification;
 mod wasm;
 mod wine;
+#[cfg(test)]
+mod workflows;
 
 use std::{env, process::ExitCode};
 

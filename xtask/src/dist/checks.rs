@@ -29,6 +29,11 @@ pub(crate) fn steps(report: &mut Report) {
     tests.args(["--", "--ignored"]).env("TENURE_DIST", folders::release());
     report.tests("dist: the archives, containers and manifests", &mut tests);
 
+    report.step("dist: the release workflow's locks", || {
+        let mut script = shell::command("python3");
+        script.arg(".github/scripts/load_and_lock.py").arg(folders::release());
+        run(script.args(["command", "wheel", "c", "npm"]))
+    });
     report.step("dist: a new .NET application, without Rust", || {
         let programs = tempfile::tempdir()?;
         link_all_programs_but_rust(programs.path())?;
