@@ -54,12 +54,12 @@ Console.WriteLine(lease.Token);
 """
 
 
-def with_command(dist):
+def with_command(dist: Path) -> str:
     tenure = unpack(dist, "tenure") / "bin/tenure"
     return run(tenure, "run", "--store", STORE, "release", "--", "printenv", "TENURE_TOKEN")
 
 
-def with_wheel(dist):
+def with_wheel(dist: Path) -> str:
     run(sys.executable, "-m", "venv", "venv")
     python = Path("venv/Scripts/python" if os.name == "nt" else "venv/bin/python").absolute()
     only_wheels = ["--no-index", "--only-binary=:all:", "--find-links", dist]
@@ -67,7 +67,7 @@ def with_wheel(dist):
     return run(python, "-I", "-c", PYTHON_PROGRAM, STORE)
 
 
-def with_c(dist):
+def with_c(dist: Path) -> str:
     prefix = unpack(dist, "tenure-c")
     libraries = {
         "darwin": ["lib/libtenure.dylib", "lib/libtenure_client.dylib"],
@@ -77,13 +77,13 @@ def with_c(dist):
     return run(sys.executable, "-c", C_PROGRAM, STORE, *(prefix / name for name in libraries))
 
 
-def with_npm(dist):
+def with_npm(dist: Path) -> str:
     Path("package.json").write_text("{}")
     run("npm", "install", "--offline", "--no-audit", "--no-fund", find(dist, "tenure-*.tgz"))
     return run("node", "--input-type=module", "--eval", JAVASCRIPT_PROGRAM)
 
 
-def with_nuget(dist):
+def with_nuget(dist: Path) -> str:
     # The package must come from the folder, and not from a cache or a feed.
     os.environ["NUGET_PACKAGES"] = str(Path("nuget-cache").absolute())
     Path("nuget.config").write_text(
@@ -105,21 +105,21 @@ KINDS = {
 }
 
 
-def find(dist, pattern):
+def find(dist: Path, pattern: str) -> Path:
     found = list(dist.glob(pattern))
     if len(found) != 1:
         sys.exit(f"expected one {pattern} in {dist}, but found {len(found)}")
     return found[0]
 
 
-def unpack(dist, product):
+def unpack(dist: Path, product: str) -> Path:
     """Unpacks the product's archive for this machine, and returns its folder."""
     path = find(dist, f"{product}-[0-9]*-{ARCH}-{SYSTEM}-*.tar.gz")
     shutil.unpack_archive(path)
     return Path(path.name.removesuffix(".tar.gz")).absolute()
 
 
-def run(*command):
+def run(*command: "str | Path") -> str:
     """Returns the command's output, or exits if it fails."""
     result = subprocess.run(
         command, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_SECONDS, check=False
@@ -129,7 +129,7 @@ def run(*command):
     return result.stdout
 
 
-def take_locks(dist, kinds):
+def take_locks(dist: Path, kinds: list[str]) -> None:
     highest = 0
     for kind in kinds:
         token = int(KINDS[kind](dist))
@@ -142,7 +142,7 @@ def take_locks(dist, kinds):
         highest = token
 
 
-def main():
+def main() -> None:
     kinds = sys.argv[2:]
     if not kinds or any(kind not in KINDS for kind in kinds):
         sys.exit(__doc__)
