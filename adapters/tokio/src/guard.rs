@@ -208,7 +208,8 @@ impl Guard {
         self.fences()?.admit(self.name().as_bytes(), self.token).await
     }
 
-    /// Releases the lease, and waits until the store acknowledges the release or the lease expires.
+    /// Releases the lease, and waits until the store acknowledges the release. If the store does not
+    /// answer, that takes up to one TTL from this call, by when the lease has expired.
     ///
     /// # Cancel safety
     ///
