@@ -41,7 +41,8 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
         as_text(figures, |text| on_server("postgres", "overload", text))
     }),
     ("fleet", &["redis", "postgres"], fleet),
-    ("javascript", &["redis"], in_node),
+    ("javascript", &["redis"], |figures| in_node("bench.mjs", figures)),
+    ("javascript-start", &["redis"], |figures| in_node("bench-start.mjs", figures)),
     ("fenced", &["postgres"], fenced),
     ("downloads", &[], downloads),
     ("rust-worker", &[], lite::sizes),
@@ -154,11 +155,12 @@ fn fleet_rows(mode: &str, printed: &mut String) -> Result<()> {
     run_on("PostgreSQL", &url("postgres", &[postgres.server.port()]), postgres.server.pid())
 }
 
-/// Compares the npm package with two other libraries, in one process and on one Redis.
-fn in_node(printed: &mut String) -> Result<()> {
+/// Runs a `script` that compares the npm package with other libraries, on one Redis.
+fn in_node(script: &str, printed: &mut String) -> Result<()> {
     wasm::package()?;
     let (_redis, url) = servers::start("redis")?;
-    record(command("node").arg(root().join("bindings-wasm/tests/bench.mjs")).arg(url), printed)
+    let script = root().join("bindings-wasm/tests").join(script);
+    record(command("node").arg(script).arg(url), printed)
 }
 
 /// Compares a fenced transaction with a plain one, on several database clients.

@@ -166,6 +166,13 @@ const SIZE: &[Headline] = &[
         unit: "times the time of `flock`",
     },
     Headline {
+        title: "A new Node process, until its first lock has ended",
+        benchmark: "javascript-start",
+        row: "`tenure`, with `require`",
+        column: "of the peer's time",
+        unit: "times the time of redis-semaphore with ioredis",
+    },
+    Headline {
         title: "A Cloudflare Worker with a Durable Object",
         benchmark: "budgets: Example",
         row: "A Worker with a Durable Object",
