@@ -2,6 +2,7 @@
 import { whenAborted } from "../base/abort.js";
 import { StoreError, recogniseCopies } from "../base/errors.js";
 import { duringFirstConnect } from "../runtime/first-connect.js";
+import { SharedRun } from "../runtime/shared-run.js";
 import { warnOfUnknown } from "../base/unknown-options.js";
 import { httpKind } from "./failures.js";
 
@@ -59,6 +60,8 @@ export interface Findings {
   concerns: string;
   /** The HTTP status of a response that failed temporarily, which leaves the check incomplete. */
   failedWith?: number | undefined;
+  /** Called if the server passes. */
+  passed?: () => void;
 }
 
 type Run = (signal: AbortSignal) => Promise<Findings>;
@@ -78,7 +81,7 @@ export class SelfCheck {
   readonly #warn: Warn;
   readonly #connectTimeout: number;
   readonly #passed = new WeakSet<object>();
-  readonly #running = new WeakMap<object, { done: Promise<void>; started: number }>();
+  readonly #running = new WeakMap<object, SharedRun>();
   #everPassed = false;
 
   constructor(warn: Warn, connectTimeout: number) {
@@ -101,20 +104,19 @@ export class SelfCheck {
    */
   async ensure(signal: AbortSignal | undefined, run: Run, connection: object = this, spent = 0): Promise<void> {
     if (this.#passed.has(connection)) return;
-    let running = this.#running.get(connection);
-    // A Worker's runtime can cancel a run without settling it.
-    if (!running || performance.now() - running.started > this.#connectTimeout) {
-      const done = this.#judge(run, AbortSignal.timeout(Math.max(this.#connectTimeout - spent, 0)))
-        .then(() => void this.#passed.add(connection))
-        .finally(() => this.#running.delete(connection));
-      running = { done, started: performance.now() };
-      this.#running.set(connection, running);
-    }
-    await (signal ? this.connecting(unlessAborted(signal, timedOut, running.done), signal) : running.done);
+    const running = this.#running.get(connection) ?? new SharedRun(this.#connectTimeout);
+    this.#running.set(connection, running);
+
+    const check = async () => {
+      await this.#judge(run, AbortSignal.timeout(Math.max(this.#connectTimeout - spent, 0)));
+      this.#passed.add(connection);
+    };
+    const done = running.until(() => this.hasPassed(connection), check);
+    await (signal ? this.connecting(unlessAborted(signal, timedOut, done), signal) : done);
   }
 
   async #judge(run: Run, signal: AbortSignal): Promise<void> {
-    const { concerns, failedWith } = await unlessAborted(signal, timedOut, run(signal)).catch((error: unknown) => {
+    const findings = await unlessAborted(signal, timedOut, run(signal)).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.failure.kind !== "unknown") throw error;
       // The caller's own request was not sent, whatever became of the check.
       throw new StoreError({ kind: "notSent" }, error.message, {
@@ -123,7 +125,7 @@ export class SelfCheck {
         code: error.code,
       });
     });
-    const lines = concerns.split("\n").filter(Boolean);
+    const lines = findings.concerns.split("\n").filter(Boolean);
     const refusal = lines.find((line) => !line.startsWith("w"));
     if (refusal) {
       // A primary that became a replica is in a failover, which waiters outlast.
@@ -133,7 +135,8 @@ export class SelfCheck {
         kind: "unsafe_settings",
       });
     }
-    if (failedWith) throw checkFailed(failedWith);
+    if (findings.failedWith) throw checkFailed(findings.failedWith);
+    findings.passed?.();
     for (const line of lines) this.#warn(line.slice(1));
     this.#everPassed = true;
   }

@@ -10,6 +10,7 @@ import { type NodeRedis, nodeRedis } from "./node-redis.js";
 import type { KeyOptions, RedisClient, RedisOptions } from "./options.js";
 import { restTransport } from "./rest.js";
 import { RedisServer } from "./server.js";
+import { SharedCheck } from "./shared-check.js";
 import { TcpTransport } from "./tcp.js";
 import type { Transport } from "./transport.js";
 
@@ -20,15 +21,18 @@ const clients = new WeakMap<object, Transport>();
 export function openRedis(target: string | URL | RedisClient, options: RedisOptions, quorum: boolean): RedisServer {
   const warn = storeWarner(options, ["prefix", "queue", "tokens", "tls", "token", "headers", "fetch"]);
   let transport: Transport;
+  let sharedCheck: SharedCheck | undefined;
   let inUrl: KeyOptions = {};
   if (typeof target !== "string" && !isInstance(target, URL)) {
     if (options.tls) throw new TypeError("the option `tls` applies to a URL: configure TLS on your client instead");
     transport = overClient(target);
     if (transport.warning) warn(transport.warning);
   } else if (/^https?:/i.test(unwrapped(`${target}`))) {
-    const { token, headers } = options;
+    const { token, headers, prefix, queue, tokens } = options;
     const authorised = token ? { ...options, headers: { Authorization: `Bearer ${token}`, ...headers } } : options;
     transport = restTransport(unwrapped(`${target}`), authorised);
+    // A RedLock compares the IDs of its servers, which each check must read anew.
+    if (!quorum) sharedCheck = new SharedCheck(authorised, [`${target}`, prefix, queue, tokens]);
   } else {
     const address = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
     transport = new TcpTransport(address);
@@ -47,7 +51,7 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
   if (fault) throw new TypeError(fault);
   const clock = option("tokens", ["counter", "clock"]) === "clock";
   const client = option("queue", ["fair"]) ? 0n : undefined;
-  return new RedisServer(transport, { prefix, clock, quorum, cluster: false, client }, warn);
+  return new RedisServer(transport, { prefix, clock, quorum, cluster: false, client }, warn, sharedCheck);
 }
 
 function singleServer(url: string): string {

@@ -1,5 +1,6 @@
 import { StoreError } from "../../base/errors.js";
 import { duringFirstConnect } from "../../runtime/first-connect.js";
+import { SharedRun } from "../../runtime/shared-run.js";
 import { type Closable, closable } from "../../base/lifetime.js";
 import { wasm } from "../../wasm/module.js";
 import type { Store } from "../../base/store.js";
@@ -36,16 +37,17 @@ export function redlock(
   }
 
   let known: Membership | undefined;
-  let finding: Promise<Membership> | undefined;
+  const finding = new SharedRun(Infinity);
+  const find = async () => (known = await findQuorum(servers));
 
   /** Returns the ID under which a server votes. */
   async function identify(index: number, timeout: Timeout): Promise<Nonce> {
     if (!known) {
-      finding ??= findQuorum(servers).finally(() => (finding = undefined));
-      const waiting = unlessAborted(timeout.signal, () => timedOut("the RedLock's servers", false), finding);
-      known = await duringFirstConnect(waiting, timeout.signal, servers[index]!.connectTimeout);
+      const found = finding.until(() => known, find);
+      const waiting = unlessAborted(timeout.signal, () => timedOut("the RedLock's servers", false), found);
+      await duringFirstConnect(waiting, timeout.signal, servers[index]!.connectTimeout);
     }
-    const { quorum, nodes: ids } = known;
+    const { quorum, nodes: ids } = known!;
     if (ids[index] !== undefined) return ids[index];
     const found = await member(servers[index]!, timeout);
     if (found.quorum !== quorum || found.size !== size || ids.some((id, at) => at !== index && id === found.node)) {

@@ -14,6 +14,7 @@ import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
 import { garbledError } from "./garbled.js";
 import { LastCommands, usualReply } from "./last-commands.js";
+import type { RedisFindings, SharedCheck } from "./shared-check.js";
 import type { Answer, Command, Connection, Location, Timeout, Transport } from "./transport.js";
 
 type Operation =
@@ -67,16 +68,18 @@ export class RedisServer {
   readonly #transport: Transport;
   readonly #warn: Warn;
   readonly #check: SelfCheck;
+  readonly #sharedCheck: SharedCheck | undefined;
   readonly #queries: OptionalQueries;
   readonly #lastCommands: LastCommands;
   #isClosed = false;
 
-  constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn) {
+  constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn, sharedCheck?: SharedCheck) {
     this.#transport = transport;
     this.keyspace = keyspace;
     this.#lastCommands = new LastCommands(keyspace);
     this.#warn = warn;
     this.#check = new SelfCheck(warn, transport.connectTimeout);
+    this.#sharedCheck = sharedCheck;
     this.#queries = new OptionalQueries(transport.silence);
     this.waiters =
       transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn, transport.connectTimeout);
@@ -101,6 +104,7 @@ export class RedisServer {
     options: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     return this.#run(operation, question, timeout, options).catch((error: unknown) => {
+      this.#sharedCheck?.expire();
       if (!hasTimedOut(timeout.signal)) throw error;
       this.waiters?.resubscribe();
       if (this.#transport.timeoutWarning) this.#warn(this.#transport.timeoutWarning);
@@ -228,11 +232,16 @@ export class RedisServer {
 
   async #ensure(connection: Connection, name: string, timeout: Timeout): Promise<void> {
     const { nodes } = connection;
-    const check = (signal: AbortSignal) => {
+    const check = async (signal: AbortSignal) => {
       if (nodes) return this.#readCluster(nodes(), signal);
-      return this.#read((query) =>
-        this.keyspace.quorum ? sendQuery(connection, query, signal) : this.#query(connection, name, query, signal),
-      );
+
+      const read = () =>
+        this.#read((query) =>
+          this.keyspace.quorum ? sendQuery(connection, query, signal) : this.#query(connection, name, query, signal),
+        );
+      const findings = await (this.#sharedCheck?.run(read) ?? read());
+      this.keyspace.cluster ||= findings.cluster;
+      return findings;
     };
     try {
       await this.#check.ensure(timeout.signal, check, connection, connection.connectTime);
@@ -259,7 +268,7 @@ export class RedisServer {
   }
 
   /** After a query that is not supported, the remaining settings count as hidden. */
-  async #read(send: (query: string[]) => Promise<Answer | undefined>): Promise<Findings> {
+  async #read(send: (query: string[]) => Promise<Answer | undefined>): Promise<RedisFindings> {
     let last: Answer | undefined;
     let limited = false;
     const settings = await run("redis_settings", undefined, async (query) => {
@@ -272,8 +281,7 @@ export class RedisServer {
     if (settings.cluster && this.keyspace.quorum) {
       throw permanent("unsafe_settings", "a RedLock needs independent servers, but this one is a node of a cluster");
     }
-    this.keyspace.cluster ||= settings.cluster;
-    return { concerns: settings.concerns };
+    return { ...settings, limited };
   }
 
   /** Replicas count, because they may take over. */
