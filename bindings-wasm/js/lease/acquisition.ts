@@ -7,6 +7,7 @@ import type { Lifetime, Member } from "../base/lifetime.js";
 import type { Owner, Part } from "./owner.js";
 import type { RequestReport } from "./request-report.js";
 import type { Instant } from "../base/vocabulary.js";
+import { IN_WORKER } from "../runtime/workers.js";
 
 /** How long the store has for the clean-up of a wait that is given up, in µs. */
 const CLEAN_UP = 1_000_000;
@@ -58,8 +59,8 @@ export class Acquisition implements Member, Owner {
     } catch (error) {
       this.#state = "failed";
       lease?.release();
-      // The caller may close its client next.
-      if (this.#caller?.aborted || this.#lifetime.isClosed) await this.#awaitCleanUp();
+      // The caller may close its client next. In a Worker, its response ends the clean-up.
+      if (IN_WORKER || this.#caller?.aborted || this.#lifetime.isClosed) await this.#awaitCleanUp();
       throw error;
     } finally {
       this.#unlink?.();

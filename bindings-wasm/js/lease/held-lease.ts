@@ -19,6 +19,8 @@ export class HeldLease implements AsyncDisposable {
   readonly mode = "exclusive";
   /** Called by `release` after a loss. @internal */
   declare releaseRemains?: () => Promise<void>;
+  /** In a Worker, `release` also waits for this, whose retry would otherwise end with the HTTP request. @internal */
+  declare turnstileReleased?: Promise<unknown> | undefined;
   /** @internal */
   declare readonly transactions?: LeaseTransactions;
   readonly #token: Token;
@@ -118,6 +120,7 @@ export class HeldLease implements AsyncDisposable {
   /**
    * Releases the lease. Resolves to `false` if the lease was lost, also if only the store knew that, or if the store did
    * not confirm the release. The release is then retried in the background, which does not keep the process alive.
+   * In Cloudflare Workers, that ends with the HTTP request, so this first waits up to a second for the retry.
    */
   release(): Promise<boolean> {
     if (this.#state === "held") {
@@ -128,7 +131,7 @@ export class HeldLease implements AsyncDisposable {
     } else if (this.#state === "lost" && this.releaseRemains) {
       return this.releaseRemains().then(() => this.#released.promise);
     }
-    return this.#released.promise;
+    return this.turnstileReleased?.then(() => this.#released.promise) ?? this.#released.promise;
   }
 
   /** Releases the lease. This does not throw after a loss: call `check()` at the end of the block to find out. */

@@ -11,9 +11,13 @@ import type { Role, TurnstileHolder } from "./role.js";
 import type { Shared } from "./shared.js";
 import { type HolderRecord, type Store, holdersOf } from "../base/store.js";
 import type { Instant, Nonce, Token } from "../base/vocabulary.js";
+import { IN_WORKER } from "../runtime/workers.js";
 
 /** A store that has never given a valid reply is given up after this many malformed ones. */
 const MAX_MALFORMED = 3;
+
+/** How long the caller waits for the retry of a release in a Worker, in ms. The first is sent within 750 ms. */
+const RETRY_WAIT = 1_000;
 
 const workingStores = new WeakSet<Store>();
 
@@ -60,6 +64,7 @@ export class LockRequest implements Listener, Part {
   #holderRecord: HolderRecord | undefined;
   #malformedReplies = 0;
   #failedReleases = 0;
+  #retryWait: ReturnType<typeof setTimeout> | undefined;
 
   constructor(plan: RequestPlan, owner: Owner, listener: RequestListener) {
     this.#plan = plan;
@@ -240,24 +245,32 @@ export class LockRequest implements Listener, Part {
     quorum.watch(this.#plan.name, this.#driver.hint, this.#quorumWatch.signal);
   }
 
-  /** The machine retries a release until the lease has expired. The caller does not wait for that. */
+  /**
+   * The machine retries a release until the lease has expired. The caller does not wait for that, except briefly in a
+   * Worker, where the retries end with its HTTP request.
+   */
   #releaseFailed(): void {
     if (this.#state !== "held" || !this.#lease!.releasing) return;
 
     this.#failedReleases++;
     const nodes = this.#driver.store.quorum?.size ?? 1;
-    if (this.#failedReleases > nodes / 2) this.event({ kind: "released", confirmed: false });
+    if (this.#failedReleases <= nodes / 2) return;
+
+    const giveUp = () => this.event({ kind: "released", confirmed: false });
+    if (IN_WORKER) this.#retryWait ??= setTimeout(giveUp, RETRY_WAIT);
+    else giveUp();
   }
 
   #acquired(token: Token): void {
     const { shared, name } = this.#plan;
-    this.#stopWaiting();
+    const turnstileReleased = this.#stopWaiting();
     this.#state = "held";
     this.#grantedAt = clock.now();
 
     shared.tokens.record(name, token);
     shared.nesting.granted(this.#callersName);
     this.#lease = new HeldLease(name, token, this.#driver, shared, this.#tokenWentBack);
+    if (IN_WORKER) this.#lease.turnstileReleased = turnstileReleased;
     this.#listener.granted(this.#lease);
   }
 
@@ -267,18 +280,19 @@ export class LockRequest implements Listener, Part {
     this.#listener.denied(error);
   }
 
-  #stopWaiting(): void {
+  #stopWaiting(): Promise<unknown> | undefined {
     this.#quorumWatch?.abort();
-    this.#turnstile?.waited();
+    return this.#turnstile?.waited();
   }
 
   #end(): void {
     const previous = this.#state;
     this.#state = "over";
     this.#driver.unref();
+    if (this.#retryWait) clearTimeout(this.#retryWait);
     this.#endHolderRecord();
 
-    if (previous === "waiting") this.#stopWaiting();
+    if (previous === "waiting") void this.#stopWaiting();
     if (previous === "held") this.#listener.leaseEnded();
   }
 }

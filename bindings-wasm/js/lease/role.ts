@@ -28,6 +28,6 @@ export interface Role {
 export interface TurnstileHolder {
   /** Called whenever the store finds the lock taken. */
   busy(holder: Token | undefined): void;
-  /** Called when the wait has ended, in any way. */
-  waited(): void;
+  /** Called when the wait has ended, in any way. Returns the turnstile's release, if that was held. */
+  waited(): Promise<unknown> | undefined;
 }

@@ -40,9 +40,9 @@ export class WaitingWriter implements TurnstileHolder {
     void this.#keepReadersOut(holder, this.#attempt.signal).then(ended, ended);
   }
 
-  waited(): void {
+  waited(): Promise<unknown> | undefined {
     this.#attempt?.abort();
-    void this.#held?.release();
+    return this.#held?.release();
   }
 
   async #keepReadersOut(holder: Token | undefined, signal: AbortSignal): Promise<void> {
