@@ -18,6 +18,13 @@ test("options that affect the lock or encryption are refused by name", () => {
   }
 });
 
+test("the refusal to skip verification advises a client that can", () => {
+  for (const option of ["ssl_cert_reqs=none", "ssl_check_hostname=false", "skip_verify=true", "insecure=1"]) {
+    assert.throws(() => redis(`rediss://host?${option}`), /pass an ioredis client/);
+  }
+  assert.throws(() => redis("rediss://host", { tls: { rejectUnauthorized: false } }), /pass an ioredis client/);
+});
+
 test("options that agree with the URL are accepted, and harmless ones are reported", () => {
   const warnings = [];
   const onWarning = (message) => warnings.push(message);

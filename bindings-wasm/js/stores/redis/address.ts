@@ -30,6 +30,8 @@ export interface RedisAddress {
 const SUPPORTED =
   "supported options: prefix, queue=fair, tokens=clock, connect_timeout, and with rediss:// cacert, cert and key";
 
+const UNVERIFIED = "to skip verification, pass an ioredis client";
+
 /** Parses a normalised `redis://`, `rediss://` or `unix://` URL. `tls` replaces the URL's files. */
 export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: Warn): RedisAddress {
   builtin("node:net");
@@ -56,7 +58,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
     } else if (/^(ssl|tls|ssl_cert_reqs|ssl_check_hostname)$/.test(name)) {
       // Certificates are always verified.
       if ((encrypted ? /^(true|yes|on|1|(cert_)?required)$/i : /^(false|no|off|0)$/i).test(value)) continue;
-      throw refuse("write rediss:// for TLS with a verified certificate, or redis:// for none");
+      throw refuse(`write rediss:// for TLS with a verified certificate, or redis:// for none; ${UNVERIFIED}`);
     } else if (/^(cacert|cert|key)$/.test(name)) {
       if (!encrypted) throw refuse("it needs rediss://");
       files[name === "cacert" ? "ca" : name] = certificateFile(name, value, tls?.passphrase);
@@ -75,7 +77,7 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
       if (value !== "clock" && value !== "counter") throw refuse("write tokens=clock or tokens=counter");
       keys.tokens = value;
     } else if (matters(name)) {
-      throw refuse(SUPPORTED);
+      throw refuse(/verif|insecure|reject/i.test(name) ? `${SUPPORTED}; ${UNVERIFIED}` : SUPPORTED);
     } else if (name !== "protocol" && name !== "connect_timeout") {
       warn(`the URL option ${optionName(name, value)} is not supported and has no effect`);
     }
@@ -116,7 +118,7 @@ export function withHost(endpoint: Endpoint, host: string, port: number): Endpoi
 /** An unusable certificate or key would otherwise look like a server that does not answer. */
 function checked(tls: TlsOptions): TlsOptions {
   if ((tls as { rejectUnauthorized?: unknown }).rejectUnauthorized === false) {
-    throw new TypeError("the server's certificate is always verified: name its CA with `tls.ca` instead");
+    throw new TypeError(`the server's certificate is always verified: name its CA with \`tls.ca\`; ${UNVERIFIED}`);
   }
   if (typeof tls.ca === "string" && !tls.ca.includes("-----BEGIN")) {
     throw new TypeError("the CA is not a PEM certificate: `tls.ca` takes a file's contents, and `cacert` its path");
