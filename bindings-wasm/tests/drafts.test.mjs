@@ -277,6 +277,19 @@ for (const [choice, choose, result] of [
   });
 }
 
+scenario("the end of a conflict clears the error of a save before it", async (site) => {
+  const alice = await site.editing();
+  site.route = toSaves(failWith(500));
+  alice.type("a");
+  await alice.draft.done();
+  await site.bobEdits(() => "");
+  await sleep(6_000);
+  assert.ok(alice.state.conflict && alice.state.saveError);
+
+  alice.draft.resolve(alice.state.value);
+  assert.deepEqual([alice.state.unsaved, alice.state.saveError], [true, undefined]);
+});
+
 scenario("a subscriber that arrives during a turn does not restore an older draft over the document", async (site) => {
   const before = await site.editing();
   before.type("old");

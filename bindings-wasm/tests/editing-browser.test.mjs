@@ -125,6 +125,9 @@ test("two users of the example lose no text in a reload, an outage and a take-ov
   await type(alice, " We reopen on Monday.");
   await screenshot(alice, "conflict");
   assert.equal(await stored(), `${first} We reopen on Monday.`);
+
+  await click(alice, "Done");
+  await alice.shows("Nobody is editing.");
   await click(alice, "Replace it with my draft");
   await alice.shows("Saved");
   assert.equal(await stored(), `${first} Enjoy the weekend! We reopen on Monday.`);

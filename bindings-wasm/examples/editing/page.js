@@ -74,7 +74,10 @@ ui.edit.onclick = draft.edit;
 ui.done.onclick = draft.done;
 ui.takeOver.onclick = askToTakeOver;
 ui.cancel.onclick = () => ui.question.close();
-ui.keep.onclick = () => draft.resolve(ui.text.value);
+ui.keep.onclick = () => {
+  draft.resolve(ui.text.value);
+  draft.edit(); // only a turn saves, and a conflict usually follows the loss of one
+};
 ui.discard.onclick = () => draft.resolve(draft.getSnapshot().conflict.value);
 
 // The list.

@@ -91,6 +91,8 @@ class Draft<Value> {
   }
 
   resolve(value: Value, seen: { readonly value: Value } | undefined): void {
+    // That save was of the text before the conflict.
+    if (this.#content.conflict) this.#saveError = undefined;
     this.#content.resolve(value, seen);
     this.#changed();
   }

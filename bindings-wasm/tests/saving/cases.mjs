@@ -228,7 +228,6 @@ export function guideCases(open, browser) {
     await alice.isReleased();
     assert.deepEqual([await alice.shown(), await alice.stored()], ["Alice's", "Bob's"]);
 
-    await alice.edit();
     await alice.click("Replace it with my text");
     await alice.isStored("Alice's");
   });
