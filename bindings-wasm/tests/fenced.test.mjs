@@ -246,15 +246,16 @@ test("the guide's deposit is made for the holder, and refused for an older token
   assert.equal(await admin("SELECT balance FROM accounts"), 30);
 });
 
-test("the examples of the README and of the store's page pay an order", limit, async (t) => {
+test("the examples of the README and of the store's page pay an order", limit, async () => {
   await admin("CREATE TABLE orders AS SELECT 7 AS id, false AS paid, false AS due");
   const [program] = blocksOf("stores/javascript-postgres", "A lock and a fenced transaction");
   const options = { cwd: import.meta.dirname, env: { DATABASE_URL: url } };
   await promisify(execFile)(execPath, ["--input-type=module", "--eval", program], options);
   assert.equal(await admin("SELECT paid FROM orders"), true);
 
-  const pool = open(t);
-  const given = { pool, locks: new LockManager(postgres(pool, quiet)) };
-  await evaluate(`const done = (async () => { ${examples("Fencing")[0]} })();`, ["done"], given).done;
+  const [call, setUp] = examples("Fencing");
+  const manager = `import { LockManager } from "tenure/redis"; const locks = new LockManager(postgres(pool));`;
+  const readme = [setUp, manager, call, "await pool.end();"].join("\n");
+  await promisify(execFile)(execPath, ["--input-type=module", "--eval", readme], options);
   assert.equal(await admin("SELECT paid FROM orders"), false);
 });

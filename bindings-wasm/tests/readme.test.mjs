@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { createServer, request as forward } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -66,6 +66,26 @@ test("the manual's example for a Worker with a Durable Object", { timeout: 60_00
     texts.toSorted(),
     [1, 2, 3].map((token) => `holding the lock with token ${token}`),
   );
+});
+
+test("the manual's test for a stale token works over RPC", { timeout: 60_000 }, async (t) => {
+  const caller = `export default {
+    async fetch(request, env) {
+      const orders = env.ORDERS.get(env.ORDERS.idFromName("7"));
+      await orders.read(2n);
+      return Response.json([await orders.write(1n, 5).catch(isStale), await orders.missing().catch(isStale)]);
+    },
+  };`;
+  await writeFile(join(cwd, "orders.js"), [...examples("Fencing data in a Durable Object"), caller].join("\n"));
+
+  for (const flags of [[], ["enhanced_error_serialization"]]) {
+    const url = await serve(t, join(cwd, "orders.js"), { date: "2026-01-01", flags, objects: { ORDERS: "Orders" } });
+    assert.deepEqual(await (await fetch(url)).json(), [true, false]);
+  }
+});
+
+test("the README imports nothing from the root, which would double a bundle", async () => {
+  assert.doesNotMatch(await readFile(join(cwd, "node_modules/tenure/README.md"), "utf8"), /from "tenure"/);
 });
 
 test("the manual's example for a page with etcd", { timeout: 120_000 }, async (t) => {

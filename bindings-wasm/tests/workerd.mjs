@@ -15,7 +15,8 @@ import { build } from "esbuild";
 export async function serve(t, entry, { date, release = "workerd", objects = {}, flags = [], plugins = [] }) {
   const cwd = await mkdtemp(join(tmpdir(), "tenure-workerd-"));
   const bundling = { bundle: true, format: "esm", conditions: ["workerd"], loader: { ".wasm": "copy" } };
-  await build({ ...bundling, plugins, external: ["node:*"], entryPoints: [entry], outfile: join(cwd, "0-main.js") });
+  const external = ["node:*", "cloudflare:*"];
+  await build({ ...bundling, plugins, external, entryPoints: [entry], outfile: join(cwd, "0-main.js") });
   const modules = (await readdir(cwd))
     .toSorted()
     .map((name) => `(name = "${name}", ${name.endsWith(".wasm") ? "wasm" : "esModule"} = embed "${name}")`);
