@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs,
+    api, bench, docs, forwarding,
     install_table::missing_tools,
     invariants, links, linters, lite, mutants, package, portable_command,
     report::Report,
@@ -49,6 +49,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: format of tenure-lite's examples", lite::examples_are_formatted);
     report.step("check: the core stands alone", core_has_no_dependencies);
     report.step("check: the published crates pin each other", package::versions_are_pinned);
+    report.step("check: wrappers of a store have their own methods", forwarding::own_methods_exist);
     report.step("check: the invariants' tests", invariants::check);
     report.step("check: the docs' links", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);

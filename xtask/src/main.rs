@@ -23,6 +23,7 @@ mod examples;
 mod failover;
 mod figures;
 mod firmware;
+mod forwarding;
 mod fuzz;
 mod fuzz_log;
 mod install_table;

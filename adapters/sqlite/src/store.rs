@@ -6,7 +6,9 @@ use std::{
 
 use tenure_core::Detached;
 use tenure_dialects::record::sqlite;
-use tenure_store::{AdminFuture, ConnectError, LockName, StoreAddress, TicketScope, Tickets};
+use tenure_store::{
+    AdminFuture, ConnectError, LockName, Store, StoreAddress, TicketScope, Tickets, forward_store,
+};
 use tenure_support::record::RecordStore;
 
 use crate::{database::Database, self_check::self_check};
@@ -82,12 +84,32 @@ fn file_of(url: &str) -> Result<PathBuf, ConnectError> {
     })
 }
 
-tenure_support::delegate_record_store!(
-    SqliteStore,
+impl Store for SqliteStore {
+    forward_store! {
+        profile: 0,
+        guarantees: 0,
+        scope: 0,
+        execute: 0,
+        inspect: 0,
+        nodes: 0,
+        fences: 0,
+        leaders: 0,
+        renewals: 0,
+        pruner: 0,
+        shared: 0,
+        permits: 0,
+        instance: 0,
+        admin: 0,
+        tickets: own,
+        uses_background_thread: 0,
+        is_closed: 0,
+        lock_descriptor: 0,
+    }
+
     fn tickets(&self) -> Option<&dyn Tickets> {
         Some(self)
     }
-);
+}
 
 impl Tickets for SqliteStore {
     fn ticket_scope(&self) -> &TicketScope {

@@ -13,7 +13,7 @@
 /// | Value | The method |
 /// |---|---|
 /// | A field | Is forwarded to that field |
-/// | `own` | Is written beside the table |
+/// | `own` | Is written after the table, which `cargo xtask check` verifies |
 /// | `default` | Keeps the trait's default, on purpose |
 #[doc(hidden)]
 #[macro_export]
