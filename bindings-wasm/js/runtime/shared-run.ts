@@ -14,12 +14,12 @@ interface Run {
 
 /** Work that concurrent callers need only once, such as the check of a server. */
 export class SharedRun {
-  readonly #patience: number;
+  readonly #replaceAfter: number;
   #run: Run | undefined;
 
   /** Other edge runtimes cancel work too, so there a run is replaced after `timeout` ms. */
   constructor(timeout: number) {
-    this.#patience = IN_WORKER ? CANCELLED_AFTER : timeout;
+    this.#replaceAfter = IN_WORKER ? CANCELLED_AFTER : timeout;
   }
 
   /** Resolves once `isDone`, which a successful `work` must make true. Rejects if the run that it has joined fails. */
@@ -28,7 +28,7 @@ export class SharedRun {
     while (!isDone()) {
       const now = performance.now();
       if (own) own.seenAt = now;
-      if (!this.#run || now > this.#run.seenAt + this.#patience) {
+      if (!this.#run || now > this.#run.seenAt + this.#replaceAfter) {
         own = this.#run = { done: work().finally(() => (this.#run = undefined)), seenAt: now };
       }
 
