@@ -180,19 +180,27 @@ test("after a request has failed, as in a failover, the next store checks again"
   assert.equal(await api.isChecked(), true);
 });
 
-test("unanswered queries are shared only for a gateway that has not answered them before", async (t) => {
-  const dropInfo = ([verb]) => (verb === "INFO" ? Promise.reject(new TypeError("fetch failed")) : undefined);
-  const limited = Object.assign(new Api(), { fault: dropInfo });
-  await limited.lock();
-  assert.equal(await limited.isChecked(), false);
+test("a check with an unanswered query is not shared, because that may hide a cluster or an unsafe setting", async () => {
+  for (const dropped of ["INFO", "CONFIG"]) {
+    const api = Object.assign(new Api(), { isCluster: true });
+    api.fault = ([verb]) => (verb === dropped ? Promise.reject(new TypeError("fetch failed")) : undefined);
+    await api.lock();
+    await api.lock();
+    api.fault = () => undefined;
+    assert.equal(await api.isChecked(), true, dropped);
+  }
+});
 
-  const cluster = Object.assign(new Api(), { isCluster: true });
-  await cluster.lock();
-  skipper(t)(61);
-  cluster.fault = dropInfo;
-  await cluster.lock();
-  cluster.fault = () => undefined;
-  assert.equal(await cluster.isChecked(), true);
+test("a check is shared if the gateway refuses a query, or passes on only the first line of INFO", async () => {
+  const faults = [
+    ([verb]) => (verb === "CONFIG" ? Response.json({ error: "ERR unknown command" }, { status: 400 }) : undefined),
+    ([verb]) => (verb === "INFO" ? Response.json({ result: "# Server" }) : undefined),
+  ];
+  for (const fault of faults) {
+    const api = Object.assign(new Api(), { fault });
+    await api.lock();
+    assert.equal(await api.isChecked(), false);
+  }
 });
 
 test("a RedLock checks its servers itself", async () => {

@@ -271,8 +271,10 @@ export class RedisServer {
   async #read(send: (query: string[]) => Promise<Answer | undefined>): Promise<RedisFindings> {
     let last: Answer | undefined;
     let limited = false;
+    let isComplete = true;
     const settings = await run("redis_settings", undefined, async (query) => {
       last = limited ? undefined : await send(query);
+      if (!limited && !last) isComplete = false;
       if (query[0] === "INFO") this.runId = /^run_id:(\w+)/m.exec(last?.text ?? "")?.[1];
       // A gateway that passes on only the first line of INFO cannot read the arrays that answer the other queries.
       limited = !last || /^# \w+$/.test(last.text ?? "");
@@ -281,7 +283,7 @@ export class RedisServer {
     if (settings.cluster && this.keyspace.quorum) {
       throw permanent("unsafe_settings", "a RedLock needs independent servers, but this one is a node of a cluster");
     }
-    return { ...settings, limited };
+    return { ...settings, isComplete };
   }
 
   /** Replicas count, because they may take over. */

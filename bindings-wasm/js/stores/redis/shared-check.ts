@@ -14,8 +14,8 @@ const CAPACITY = 64;
 export interface RedisFindings extends Findings {
   /** A cluster has other keys, so a store that missed this would use another token counter. */
   cluster: boolean;
-  /** Set if the gateway has left a query unanswered, so that settings count as hidden. */
-  limited: boolean;
+  /** Whether every query got an answer. A passing failure could otherwise hide a cluster or an unsafe setting. */
+  isComplete: boolean;
 }
 
 interface Entry {
@@ -54,8 +54,7 @@ export class SharedCheck {
     const findings = await read();
     const earlier = table.get(key);
     if (earlier) earlier.expires = 0;
-    // A gateway that used to answer has had a failure, which may hide a cluster.
-    if (findings.limited && earlier && !earlier.findings.limited) return findings;
+    if (!findings.isComplete) return findings;
 
     const passed = () => {
       table.delete(key);
