@@ -9,7 +9,7 @@ import { inFakeTime } from "./fake-time.mjs";
 const inNode = createRequire(import.meta.url)("tenure");
 
 globalThis.Cloudflare = {};
-const { LockManager, memory, redis } = await import("tenure");
+const { LockManager, StoreError, memory, redis } = await import("tenure");
 delete globalThis.Cloudflare;
 
 /** With this TTL, retries have their longest pauses. */
@@ -28,7 +28,11 @@ function timeRelease(locks) {
   return inFakeTime(async (clock) => {
     const lease = await locks.acquire("report");
     const start = clock.now;
-    return { isConfirmed: await lease.release(), waited: clock.now - start };
+    const result = { isConfirmed: await lease.release(), waited: clock.now - start };
+
+    // Its retries would use up the fake timers of a later test.
+    await locks.close();
+    return result;
   });
 }
 
@@ -46,6 +50,20 @@ test("a release that fails waits for its retry, and no longer", async () => {
 test("a release that keeps failing waits for a second", async () => {
   const locks = new LockManager(failingReleases(memory(), Infinity), OPTIONS);
   assert.deepEqual(await timeRelease(locks), { isConfirmed: false, waited: 1_000 });
+});
+
+test("a retry that finds the lease gone confirms nothing, because the lease may have been lost", async () => {
+  const gone = intercepted(memory(), ({ kind }, send) => (kind === "release" ? { kind: "gone" } : send()));
+  const { isConfirmed, waited } = await timeRelease(new LockManager(failingReleases(gone, 1), OPTIONS));
+  assert.ok(!isConfirmed && waited > 0 && waited < 1_000, `${isConfirmed} after ${waited} ms`);
+});
+
+test("a release that is refused for good does not wait", async () => {
+  const refusing = intercepted(memory(), ({ kind }, send) => {
+    if (kind === "release") throw new StoreError({ kind: "refused", permanent: true }, "wrong password");
+    return send();
+  });
+  assert.deepEqual(await timeRelease(new LockManager(refusing, OPTIONS)), { isConfirmed: false, waited: 0 });
 });
 
 test("outside a Worker, a release that fails does not wait", async () => {

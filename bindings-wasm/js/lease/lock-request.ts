@@ -65,6 +65,8 @@ export class LockRequest implements Listener, Part {
   #malformedReplies = 0;
   #failedReleases = 0;
   #retryWait: ReturnType<typeof setTimeout> | undefined;
+  /** Either the failed release was executed after all, or the lease had been lost. */
+  #retryFoundGone = false;
 
   constructor(plan: RequestPlan, owner: Owner, listener: RequestListener) {
     this.#plan = plan;
@@ -141,6 +143,7 @@ export class LockRequest implements Listener, Part {
         // After failures, the caller may have stopped waiting for this release.
         if (this.#state !== "held") break;
         if (this.#driver.releaseFoundGone()) return this.event({ kind: "lost", reason: "gone" });
+        if (this.#retryFoundGone) event = { kind: "released", confirmed: false };
         this.#listener.released(this.#driver);
         this.#end();
         break;
@@ -166,6 +169,7 @@ export class LockRequest implements Listener, Part {
       shared.nesting.renewed(this.#callersName, timing.term ?? reply.term);
     }
     if (reply.kind === "renewed") this.#recordHolder();
+    if (reply.kind === "gone" && this.#retryWait) this.#retryFoundGone = true;
     if (this.#state !== "waiting") return;
 
     workingStores.add(this.#driver.store);
@@ -194,7 +198,7 @@ export class LockRequest implements Listener, Part {
 
     const isWaiting = this.#state === "waiting";
     this.#recordOutcome(true);
-    if (kind === "release") this.#releaseFailed();
+    if (kind === "release") this.#releaseFailed(error);
 
     const hasAnotherWay = role.permit && kind === "acquire" && isPermanent(error);
     if (hasAnotherWay) return;
@@ -249,15 +253,16 @@ export class LockRequest implements Listener, Part {
    * The machine retries a release until the lease has expired. The caller does not wait for that, except briefly in a
    * Worker, where the retries end with its HTTP request.
    */
-  #releaseFailed(): void {
+  #releaseFailed(error: unknown): void {
     if (this.#state !== "held" || !this.#lease!.releasing) return;
 
     this.#failedReleases++;
     const nodes = this.#driver.store.quorum?.size ?? 1;
     if (this.#failedReleases <= nodes / 2) return;
 
+    const isRefused = nodes === 1 ? isPermanent(error) : this.#driver.isRefusedByMajority;
     const giveUp = () => this.event({ kind: "released", confirmed: false });
-    if (IN_WORKER) this.#retryWait ??= setTimeout(giveUp, RETRY_WAIT);
+    if (IN_WORKER && !isRefused) this.#retryWait ??= setTimeout(giveUp, RETRY_WAIT);
     else giveUp();
   }
 
