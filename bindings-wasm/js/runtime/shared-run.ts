@@ -28,12 +28,18 @@ export class SharedRun {
     while (!isDone()) {
       const now = performance.now();
       if (own) own.seenAt = now;
-      if (!this.#run || now > this.#run.seenAt + this.#replaceAfter) {
-        own = this.#run = { done: work().finally(() => (this.#run = undefined)), seenAt: now };
-      }
+      if (!this.#run || now > this.#run.seenAt + this.#replaceAfter) own = this.#run = this.#start(work, now);
 
       const { done } = this.#run;
       await (IN_WORKER ? Promise.race([done, new Promise((resolve) => setTimeout(resolve, LOOK_INTERVAL))]) : done);
     }
+  }
+
+  #start(work: () => Promise<unknown>, seenAt: number): Run {
+    const done = work().finally(() => {
+      // A run that was replaced may still end, and must not remove its replacement.
+      if (this.#run?.done === done) this.#run = undefined;
+    });
+    return { done, seenAt };
   }
 }
