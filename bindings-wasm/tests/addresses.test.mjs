@@ -22,6 +22,7 @@ test("the refusal to skip verification advises a client that can", () => {
   for (const option of ["ssl_cert_reqs=none", "ssl_check_hostname=false", "skip_verify=true", "insecure=1"]) {
     assert.throws(() => redis(`rediss://host?${option}`), /pass an ioredis client/);
   }
+  assert.throws(() => redis("redis://host?ssl=true"), /or redis:\/\/ for none$/);
   assert.throws(() => redis("rediss://host", { tls: { rejectUnauthorized: false } }), /pass an ioredis client/);
 });
 

@@ -23,7 +23,7 @@ const ADVICE: [RegExp, string][] = [
   [
     /^(\w+:)*(postg|pg|psql|timescale)[\w+]*:|(^|[\s;])(host|dbname)\s*=/i,
     "PostgreSQL is reached through your own client: write " +
-      'postgres(new pg.Pool({ connectionString }).on("error", console.error))',
+      'postgres(new pg.Pool({ connectionString }).on("error", (error) => console.error(error.message)))',
   ],
   [
     /^https?:/,

@@ -58,7 +58,8 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
     } else if (/^(ssl|tls|ssl_cert_reqs|ssl_check_hostname)$/.test(name)) {
       // Certificates are always verified.
       if ((encrypted ? /^(true|yes|on|1|(cert_)?required)$/i : /^(false|no|off|0)$/i).test(value)) continue;
-      throw refuse(`write rediss:// for TLS with a verified certificate, or redis:// for none; ${UNVERIFIED}`);
+      const schemes = "write rediss:// for TLS with a verified certificate, or redis:// for none";
+      throw refuse(name.startsWith("ssl_") ? `${schemes}; ${UNVERIFIED}` : schemes);
     } else if (/^(cacert|cert|key)$/.test(name)) {
       if (!encrypted) throw refuse("it needs rediss://");
       files[name === "cacert" ? "ca" : name] = certificateFile(name, value, tls?.passphrase);
