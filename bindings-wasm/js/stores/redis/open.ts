@@ -31,7 +31,7 @@ export function openRedis(target: string | URL | RedisClient, options: RedisOpti
     const { token, headers, prefix, queue, tokens } = options;
     const authorised = token ? { ...options, headers: { Authorization: `Bearer ${token}`, ...headers } } : options;
     transport = restTransport(unwrapped(`${target}`), authorised);
-    // A RedLock compares the IDs of its servers, which each check must read anew.
+    // A RedLock compares the IDs of its servers, which each check must read again.
     if (!quorum) sharedCheck = new SharedCheck(authorised, [`${target}`, prefix, queue, tokens]);
   } else {
     const address = parseRedisUrl(singleServer(normalise(`${target}`)), options.tls, warn);
