@@ -34,9 +34,9 @@
 // The library version that this header belongs to.
 #define TENURE_VERSION_MAJOR 0
 
-#define TENURE_VERSION_MINOR 1
+#define TENURE_VERSION_MINOR 2
 
-#define TENURE_VERSION_PATCH 5
+#define TENURE_VERSION_PATCH 0
 
 // Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_ABI_VERSION 1

@@ -1,7 +1,7 @@
 /// The library version that this header belongs to.
 pub const TENURE_VERSION_MAJOR: u32 = 0;
-pub const TENURE_VERSION_MINOR: u32 = 1;
-pub const TENURE_VERSION_PATCH: u32 = 5;
+pub const TENURE_VERSION_MINOR: u32 = 2;
+pub const TENURE_VERSION_PATCH: u32 = 0;
 
 /// Increases whenever programs must be recompiled because a size, a value or a function changed.
 pub const TENURE_ABI_VERSION: u32 = 1;

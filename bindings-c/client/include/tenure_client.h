@@ -40,10 +40,10 @@
 #define TENURE_CLIENT_VERSION_MAJOR 0
 
 // The minor version.
-#define TENURE_CLIENT_VERSION_MINOR 1
+#define TENURE_CLIENT_VERSION_MINOR 2
 
 // The patch version.
-#define TENURE_CLIENT_VERSION_PATCH 5
+#define TENURE_CLIENT_VERSION_PATCH 0
 
 // Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_CLIENT_ABI_VERSION 1

@@ -1,9 +1,9 @@
 /// The major version of the library that this header belongs to.
 pub const TENURE_CLIENT_VERSION_MAJOR: u32 = 0;
 /// The minor version.
-pub const TENURE_CLIENT_VERSION_MINOR: u32 = 1;
+pub const TENURE_CLIENT_VERSION_MINOR: u32 = 2;
 /// The patch version.
-pub const TENURE_CLIENT_VERSION_PATCH: u32 = 5;
+pub const TENURE_CLIENT_VERSION_PATCH: u32 = 0;
 
 /// Increases whenever programs must be recompiled because a size, a value or a function changed.
 pub const TENURE_CLIENT_ABI_VERSION: u32 = 1;
