@@ -20,6 +20,7 @@ mod notes;
 mod output;
 mod period;
 mod platform;
+mod pod;
 #[cfg(test)]
 mod reference;
 mod run;

@@ -126,7 +126,10 @@ pub(crate) struct Schedule {
           conflicts_with_all = ["once_per", "offset", "at_least", "shared", "limit"])]
     pub(crate) schedule: Option<Cron>,
 
-    /// The time zone of --schedule, such as Europe/London [default: UTC, whatever the machine's zone]
+    /// The time zone of --schedule, such as Europe/London [default: CRON_TZ, TZ, or the machine's zone]
+    ///
+    /// Give it if the scheduler fires in another zone, or if the machines' zones differ. Without it,
+    /// tenure exits 69 instead of skipping a start that may be for a new firing.
     #[arg(long, value_name = "ZONE", value_parser = calendar::parse_zone, requires = "schedule",
           conflicts_with_all = ["once_per", "offset", "at_least", "shared", "limit"])]
     pub(crate) tz: Option<TimeZone>,

@@ -4,28 +4,30 @@
 //! expression: a time zone, and a rule for days and clock changes.
 //!
 //! A run is lost if two of the scheduler's firings fall into one of our periods, and the start
-//! belongs to the later one. A reading that merely shifts the firings loses no run, so its
-//! duplicate starts are not reported.
+//! belongs to the later one. It is also lost if the job is recorded as done only until the
+//! scheduler's firing, as by a run that had the scheduler's reading. A reading that merely shifts
+//! the firings loses no run, so its duplicate starts are not reported.
 
 use std::{
     cmp::Reverse,
-    env,
     time::{Duration, SystemTime},
 };
 
 use jiff::tz::TimeZone;
 
 use super::{Calendar, Cron, shifted, system_time, timestamp, zone};
+use crate::pod;
 
 /// How soon after its firing a CronJob's pod is taken to start.
 const POD_START: Duration = Duration::from_secs(30 * 60);
 
 /// Returns the cause and the remedy, if another reading would run the skipped start at `time`.
-/// A zone that the user has chosen is not questioned.
+/// `done_until` is the job's record. A zone that `--tz` has chosen is not questioned.
 pub(crate) fn explain_skip(
     calendar: &Calendar,
     zone_is_chosen: bool,
     time: SystemTime,
+    done_until: SystemTime,
 ) -> Option<String> {
     let start = calendar.period(time)?.start;
 
@@ -40,7 +42,7 @@ pub(crate) fn explain_skip(
             crons.push((cron, Some(advice)));
         }
     }
-    let is_pod = env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+    let is_pod = pod::is_inside();
     if is_pod && calendar.cron.has_fixed_times() {
         let advice = "Kubernetes fires twice at a time that a clock change repeats, but --schedule only \
                       once, as cron does: to run both, write the minute or the hour as N/STEP";
@@ -56,7 +58,8 @@ pub(crate) fn explain_skip(
             let firing = other.period(time)?.start;
             let previous = system_time(other.last_by(shifted(timestamp(firing)?, -1)?)?)?;
             let advice: Vec<_> = for_zone.iter().chain(for_days).map(String::as_str).collect();
-            (previous >= start && firing >= earliest).then_some((firing, advice))
+            let is_lost = previous >= start || firing >= done_until;
+            (is_lost && firing >= earliest).then_some((firing, advice))
         });
         let best = lost.min_by_key(|(firing, advice)| (Reverse(*firing), advice.len()));
         best.map(|(_, advice)| advice.join("; also, "))
@@ -66,11 +69,12 @@ pub(crate) fn explain_skip(
     if zone_is_chosen {
         return explain(zones, start);
     }
-    zones.extend(zone::of_machine().into_iter().map(|zone| {
-        let name = zone.iana_name().filter(|name| zone::parse(name).is_ok());
+    let ours = name_of(&calendar.zone).unwrap_or("the local time zone");
+    zones.extend(zone::of_schedulers().into_iter().map(|zone| {
+        let theirs = name_of(&zone).unwrap_or("ZONE");
         let advice = format!(
-            "cron fires in this machine's time zone, but --schedule is in UTC: add --tz {} on every machine",
-            name.unwrap_or("with the name of that zone")
+            "--schedule is read in {ours}, but its scheduler may fire in another zone: add --tz \
+             with the scheduler's zone on every machine, as in --tz {theirs}"
         );
         (zone, Some(advice))
     }));
@@ -79,9 +83,16 @@ pub(crate) fn explain_skip(
         if !is_pod {
             return None;
         }
-        let advice = "it has just fired in another time zone, but --schedule is in UTC: add --tz with \
-                      the CronJob's timeZone, or --tz UTC if it has none";
-        let zones = zone::all().map(|zone| (zone, Some(advice.to_owned())));
+        let advice = format!(
+            "--schedule is read in {ours}, but has just fired in another zone: add --tz with the \
+             CronJob's timeZone, or --tz UTC if it has none"
+        );
+        let zones = zone::all().map(|zone| (zone, Some(advice.clone())));
         explain(zones.collect(), time.checked_sub(POD_START)?)
     })
+}
+
+/// Returns the zone's name, if `--tz` accepts it.
+fn name_of(zone: &TimeZone) -> Option<&str> {
+    zone.iana_name().filter(|name| zone::parse(name).is_ok())
 }

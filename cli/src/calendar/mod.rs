@@ -24,7 +24,11 @@ use jiff::{
     tz::{AmbiguousOffset, Offset, TimeZone},
 };
 
-pub(crate) use self::{cron::Cron, mismatch::explain_skip, zone::parse as parse_zone};
+pub(crate) use self::{
+    cron::Cron,
+    mismatch::explain_skip,
+    zone::{default as default_zone, parse as parse_zone},
+};
 
 /// A run that starts at most this long before a firing already belongs to that firing.
 const EARLY_START: Duration = Duration::from_secs(5);

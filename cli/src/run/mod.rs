@@ -74,7 +74,7 @@ async fn run_if_due(
         match holder.check(schedule.check(due)).await {
             Ok(Ok(None)) => variables = schedule.variables(due),
             Ok(Ok(Some(skip))) => {
-                holder.report().skipped(&skip, due, schedule.mismatch());
+                schedule.skip(&skip, due, holder.report())?;
                 return Ok(0);
             }
             Ok(Err(failure)) => return Err(failure),

@@ -7,7 +7,6 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use jiff::tz::TimeZone;
 use tenure::{Due, ErrorKind, LockName, Period, Request, Skip, StoreError, TurnError};
 use tenure_core::PeriodCheck;
 
@@ -49,8 +48,11 @@ impl Schedule {
     ) -> Result<Option<Self>, Failure> {
         let time = options.due.unwrap_or(started);
         let zone_is_chosen = options.tz.is_some();
-        let zone = options.tz.unwrap_or(TimeZone::UTC);
-        let calendar = options.schedule.map(|cron| Calendar { cron, zone });
+        let calendar = options.schedule.map(|cron| {
+            let zone = options.tz.map_or_else(calendar::default_zone, Ok);
+            zone.map(|zone| Calendar { cron, zone })
+        });
+        let calendar = calendar.transpose().map_err(Failure::usage)?;
         let (option, period, length) = if let Some(calendar) = &calendar {
             let bounds = calendar.period(time).ok_or_else(|| {
                 Failure::usage(format_args!(
@@ -125,9 +127,22 @@ impl Schedule {
         Ok(Some(skip))
     }
 
-    /// Returns the cause and the remedy, if the scheduler may have meant a skipped start as a new run.
-    pub(super) fn mismatch(&self) -> Option<String> {
-        calendar::explain_skip(self.calendar.as_ref()?, self.zone_is_chosen, self.time?)
+    /// Reports a skipped start. Fails instead if the scheduler may have meant it as a new run,
+    /// unless `--tz` has said how to read the schedule.
+    pub(super) fn skip(&self, skip: &Skip, due: &Due, report: &Report) -> Result<(), Failure> {
+        let mismatch = self.mismatch(skip);
+        if let Some(mismatch) = &mismatch
+            && !self.zone_is_chosen
+        {
+            return Err(Failure::unavailable(format_args!(
+                "\"{}\" was not started, because it is recorded as done until {}, but this start \
+                 may be for a new firing: {mismatch}",
+                skip.name,
+                timestamp::in_seconds(skip.until)
+            )));
+        }
+        report.skipped(skip, due, mismatch);
+        Ok(())
     }
 
     /// Returns the command's variables. A minimum interval has no period that runs could agree on.
@@ -140,6 +155,11 @@ impl Schedule {
             .into_iter()
             .map(|(name, time)| (name.to_owned(), timestamp::in_seconds(time).into()))
             .collect()
+    }
+
+    /// Returns the cause and the remedy, if the scheduler may have meant a skipped start as a new run.
+    fn mismatch(&self, skip: &Skip) -> Option<String> {
+        calendar::explain_skip(self.calendar.as_ref()?, self.zone_is_chosen, self.time?, skip.until)
     }
 }
 

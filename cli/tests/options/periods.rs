@@ -198,7 +198,7 @@ fn the_job_gets_its_period_and_a_nested_run_does_not_inherit_it() {
     let show = "sh -c 'echo ${TENURE_PERIOD_START-none} ${TENURE_PERIOD_END-none}'";
     for (options, printed) in [
         ("--once-per 1d --offset 6h job", "2024-03-31T06:00:00Z 2024-04-01T06:00:00Z"),
-        ("--schedule @monthly job", "2024-03-01T00:00:00Z 2024-04-01T00:00:00Z"),
+        ("--schedule @monthly --tz UTC job", "2024-03-01T00:00:00Z 2024-04-01T00:00:00Z"),
         ("--schedule @daily --tz europe/london job", "2024-03-31T00:00:00Z 2024-03-31T23:00:00Z"),
         ("--once-per 1d job tenure run inner", "none none"),
         ("--once-per 1d job tenure run --at-least 1h inner", "none none"),

@@ -77,6 +77,8 @@ impl Home {
         let mut command = Command::new(program());
         command
             .env_remove("TENURE_STORE")
+            .env_remove("CRON_TZ")
+            .env("TZ", "UTC")
             .env("XDG_STATE_HOME", self.folder.path())
             .stdin(Stdio::null())
             .args(arguments);
@@ -97,6 +99,7 @@ impl Home {
             .env_clear()
             .env("PATH", format!("{}/bin:{}", folder.display(), env::var("PATH").unwrap()))
             .env("HOME", folder)
+            .env("TZ", "UTC")
             .env("XDG_STATE_HOME", folder)
             .stdin(Stdio::null());
         command
