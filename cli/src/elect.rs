@@ -10,6 +10,7 @@ use crate::{
     exit::{self, Failure},
     run::{Ending, Holder, Invocation, Leftovers, Outcome, Request},
     secrets,
+    store::Address,
 };
 
 /// Runs the command whenever this candidate leads. Returns the exit code.
@@ -19,6 +20,8 @@ pub(crate) async fn main(args: args::Elect) -> Result<u8, Failure> {
         if let Some(value) = &value {
             secrets::check_value(value)?;
         }
+        let danger = "with the default file store every machine would elect a leader of its own";
+        Address::refuse_default(&lease.store, danger)?;
         Ok(command)
     });
     let grace = lease.grace;

@@ -17,7 +17,7 @@ const STORE: &str = "--store=file:///locks --store-file=locks";
 const LEASE: &str = "--ttl=1m30s --grace=500ms --json -q --quiet";
 
 fn hold(home: &Home, verb: &str, script: &str) -> Running {
-    home.start([verb, "--json", "--ttl", "15s", "n", "--", "sh", "-c", script])
+    home.start([verb, &home.named_store(), "--json", "--ttl", "15s", "n", "--", "sh", "-c", script])
 }
 
 /// The parser rejects an unknown flag or a bad value before it reaches `--help`. So a flag that

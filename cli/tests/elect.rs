@@ -13,7 +13,7 @@ const LEAD: &str = "echo $TENURE_NAME $TENURE_TOKEN; exec sleep 1000";
 
 /// Starts a candidate for the election `office`, which publishes `value` and runs `script`.
 fn candidate(home: &Home, value: &str, script: &str) -> Running {
-    let options = ["elect", "--ttl", "60s", "--value", value, "office"];
+    let options = ["elect", &home.named_store(), "--ttl", "60s", "--value", value, "office"];
     home.start(options.iter().chain(&["--", "sh", "-c", script]))
 }
 
@@ -59,7 +59,7 @@ fn leader_resigns_and_exits_with_its_commands_code() {
     let none = home.output(["leader", "office"]);
     assert_eq!((none.status.code(), stdout(&none)), (Some(1), String::new()));
     assert_eq!(stderr(&none), "tenure: nobody leads \"office\"\n");
-    let missing = home.output(["elect", "office", "--", "/no/such/command"]);
+    let missing = home.output(["elect", &home.named_store(), "office", "--", "/no/such/command"]);
     assert_eq!(missing.status.code(), Some(127));
 }
 
@@ -104,7 +104,7 @@ fn leader_that_got_term_does_not_campaign_again() {
 #[test]
 fn the_value_is_this_hosts_name_by_default() {
     let home = Home::new();
-    let mut first = home.start(["elect", "office", "--", "sh", "-c", LEAD]);
+    let mut first = home.start(["elect", &home.named_store(), "office", "--", "sh", "-c", LEAD]);
     first.line();
     let host = nix::unistd::gethostname().unwrap().into_string().unwrap();
     assert_eq!(leader(&home), format!("1 {host}"));
@@ -135,14 +135,16 @@ fn watch_prints_each_change() {
 
 #[test]
 fn processes_left_by_the_command_are_stopped_before_the_next_leader_starts() {
-    crate::support::check_leftovers_are_stopped(&[]);
+    let shared = Home::new();
+    crate::support::check_leftovers_are_stopped(&[&shared.named_store()]);
 }
 
 #[test]
 fn a_command_that_exited_is_not_restarted_if_the_lock_is_lost_during_the_cleanup() {
     let home = Home::new();
     let script = "trap '' TERM; sleep 100 & echo led; exit 7";
-    let mut leader = home.start(["elect", "--grace", "2s", "office", "--", "sh", "-c", script]);
+    let store = home.named_store();
+    let mut leader = home.start(["elect", &store, "--grace=2s", "office", "sh", "-c", script]);
     leader.expect_stderr("still runs");
     delete_lock_files(&home);
     assert_eq!((leader.line(), leader.next_line()), ("led".to_owned(), None));

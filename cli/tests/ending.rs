@@ -259,7 +259,7 @@ fn command_that_handles_an_interrupt_keeps_its_exit_code() {
     let script = "trap 'exit 0' INT; echo up; while :; do sleep 0.01; done";
     for verb in ["run", "elect"] {
         let home = Home::new();
-        let mut run = home.start([verb, "n", "--", "sh", "-c", script]);
+        let mut run = home.start([verb, &home.named_store(), "n", "--", "sh", "-c", script]);
         assert_eq!(run.line(), "up");
         run.signal(Signal::SIGINT);
         assert_eq!(run.code(), 0, "{verb}");
@@ -272,7 +272,8 @@ fn a_deleted_lock_file_stops_the_command_whatever_the_ttl() {
     for verb in ["run", "elect"] {
         let home = Home::new();
         let script = "trap 'echo TERM; exit' TERM; echo held; while :; do sleep 0.01; done";
-        let mut holder = home.start([verb, "--ttl", "1h", "--json", "n", "--", "sh", "-c", script]);
+        let store = home.named_store();
+        let mut holder = home.start([verb, &store, "--ttl=1h", "--json", "n", "sh", "-c", script]);
         assert_eq!(holder.line(), "held");
         std::fs::remove_file(home.folder.path().join("tenure/locks/n.lock")).unwrap();
         assert_eq!(holder.line(), "TERM");

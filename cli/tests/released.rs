@@ -125,7 +125,7 @@ fn every_released_json_field_keeps_its_type() {
         "run --json --store unheard-of://host free -- true",
         "run --json /var/lock/job -- true",
         "run --json --store-file f free -- sh -c 'rm -r f; exec sleep 1000'",
-        "elect --json free --value v -- true",
+        "elect --json --store-file e free --value v -- true",
     ] {
         printed_fields(&home, line, &mut found);
     }

@@ -147,7 +147,8 @@ fn names_values_and_arguments_without_credentials_work() {
     ] {
         let script = "echo \"$TENURE_NAME\" $0";
         let value = "redis://127.0.0.1:1";
-        let output = home.output(["elect", "--value", value, name, "--", "sh", "-c", script, url]);
+        let elect = ["elect", &home.named_store(), "--value", value, name];
+        let output = home.output(elect.into_iter().chain(["--", "sh", "-c", script, url]));
         assert_eq!(stdout(&output), format!("{name} {url}\n"), "{}", stderr(&output));
     }
 }

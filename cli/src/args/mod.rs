@@ -67,7 +67,7 @@ pub(crate) enum Command {
     ///
     /// Start it on every machine. The command runs only on the one that is elected. If the command
     /// ends, another machine takes over at once. If the leader dies or loses its connection, another
-    /// takes over after the TTL.
+    /// takes over after the TTL. The store must be named, because no other machine sees the default one.
     #[command(after_long_help = notes::text(notes::ELECT),
               override_usage = "tenure elect [OPTIONS] <NAME> [--] <CMD>...")]
     Elect(Elect),

@@ -161,6 +161,13 @@ pub(crate) struct Schedule {
     pub(crate) at_least: Option<Duration>,
 }
 
+impl Schedule {
+    /// Returns whether any option limits how often the command runs.
+    pub(crate) const fn is_given(&self) -> bool {
+        self.schedule.is_some() || self.once_per.is_some() || self.at_least.is_some()
+    }
+}
+
 #[derive(Args)]
 pub(crate) struct Elect {
     /// What `tenure leader` shows while this candidate leads, such as an address [default: the host

@@ -31,13 +31,20 @@ use nix::unistd::{dup2_stdin, dup2_stdout};
 use tenure::{Due, MultiGuard};
 
 use self::{schedule::Schedule, supervision::Work};
-use crate::{args, exit::Failure, timestamp};
+use crate::{args, exit::Failure, pod, state, store::Address, timestamp};
 
 /// Runs the command under the lock. Returns the exit code.
 pub(crate) async fn main(args: args::Run) -> Result<u8, Failure> {
     let started = timestamp::now();
     let args::Run { name, command, script, lease, mode, schedule, waiting, .. } = args;
-    let command = Invocation::of(&name, command, script);
+    let command = Invocation::of(&name, command, script).and_then(|command| {
+        // `XDG_STATE_HOME` may put the default store on a volume that the pods share.
+        if schedule.is_given() && pod::is_inside() && !state::is_chosen() {
+            let danger = "with the default file store every pod would run the job again";
+            Address::refuse_default(&lease.store, danger)?;
+        }
+        Ok(command)
+    });
     let grace = lease.grace;
     let request = Request::new(lease, name, mode, waiting.limit(), args.at_most);
     let leftovers = if args.close { Leftovers::Detach } else { Leftovers::Await };

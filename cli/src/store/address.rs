@@ -62,6 +62,20 @@ impl Address {
         }
     }
 
+    /// Fails if no store is named, for a command that must exclude other machines. `danger` says
+    /// what the default store would cause.
+    pub(crate) fn refuse_default(args: &StoreArgs, danger: &str) -> Result<(), Failure> {
+        if args.store.is_some() || args.store_file.is_some() || env::var_os(VARIABLE).is_some() {
+            return Ok(());
+        }
+        let folder = default_folder().unwrap_or_else(|| "FOLDER".into());
+        Err(Failure::address(format_args!(
+            "no store is named, and {danger}: name a shared store with --store or {VARIABLE}; or, \
+             if one folder is enough, add --store-file {}",
+            folder.display()
+        )))
+    }
+
     fn of_folder(folder: PathBuf) -> Result<Self, Failure> {
         let clean = StoreAddress::of_folder(&folder)?;
         Ok(Self { clean, folder: Some(folder), kept_scheme: None })

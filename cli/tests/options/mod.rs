@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
+mod default_store;
 mod holders;
 mod nesting;
 mod period_record;

@@ -202,7 +202,7 @@ fn the_job_gets_its_period_and_a_nested_run_does_not_inherit_it() {
         ("--schedule @daily --tz europe/london job", "2024-03-31T00:00:00Z 2024-03-31T23:00:00Z"),
         ("--once-per 1d job tenure run inner", "none none"),
         ("--once-per 1d job tenure run --at-least 1h inner", "none none"),
-        ("--once-per 1d job tenure elect inner", "none none"),
+        ("--once-per 1d job tenure elect --store ./locks inner", "none none"),
     ] {
         for environment in ["TZ=Asia/Tokyo", "TZDIR=$HOME/none"] {
             let line = format!("{environment} tenure run --due 2024-03-31T12:00Z {options} {show}");

@@ -118,6 +118,11 @@ impl Home {
         self.start([&["run"], arguments, &["--", "sh", "-c", script]].concat())
     }
 
+    /// Returns the option that names the default store's folder, as `tenure elect` needs.
+    pub fn named_store(&self) -> String {
+        format!("--store-file={}/tenure/locks", self.folder.path().display())
+    }
+
     /// Deletes the default store's folder, in which a new holder may still be creating files.
     pub fn delete_locks(&self) {
         let delete = || std::fs::remove_dir_all(self.folder.path().join("tenure/locks"));

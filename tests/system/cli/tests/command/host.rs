@@ -122,7 +122,7 @@ fn root_leaves_nothing_in_the_home_of_another_user() {
     machine.expect(&format!("tenure run --store {} job true", server.url()), 0);
     for line in [
         "tenure run job true",
-        "tenure elect job true",
+        "tenure elect --store ./home/locks job true",
         "tenure doctor",
         "tenure store init",
         "tenure store prune --all-clients-upgraded",

@@ -65,7 +65,7 @@ fn a_handled_ctrl_c_reaches_the_script_after_the_release_and_keeps_the_exit_code
         ("run n", "exit 7", 7),
         ("run n", "exit 0", 0),
         ("run n", "sleep 0.2; kill -KILL 0", 137),
-        ("elect n", "exit 7", 7),
+        ("elect --store $XDG_STATE_HOME/tenure/locks n", "exit 7", 7),
         ("run outer -- $TENURE run n", "exit 7", 7),
     ] {
         let job = format!(r#"trap "{handler}" INT; echo up; while :; do sleep 0.05; done"#);
@@ -79,7 +79,8 @@ fn a_handled_ctrl_c_reaches_the_script_after_the_release_and_keeps_the_exit_code
 fn a_leader_that_got_ctrl_c_and_then_lost_its_lease_does_not_campaign_again() {
     let job = r#"trap "rm -r $XDG_STATE_HOME/tenure/locks" INT; echo up
         while :; do sleep 0.05; done"#;
-    let last = after_ctrl_c(&format!("$TENURE elect --ttl 15s n -- sh -c '{job}'"));
+    let elect = "$TENURE elect --store $XDG_STATE_HOME/tenure/locks --ttl 15s n";
+    let last = after_ctrl_c(&format!("{elect} -- sh -c '{job}'"));
     assert!(last.contains("interrupted 70 "), "{last}");
 }
 
