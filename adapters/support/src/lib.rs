@@ -21,6 +21,8 @@ mod fork;
 #[cfg(feature = "http")]
 pub mod http;
 mod mutex;
+#[doc(hidden)]
+pub mod per_process;
 mod pool;
 mod race;
 mod reconnect;

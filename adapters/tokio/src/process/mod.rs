@@ -2,7 +2,8 @@
 
 pub(crate) mod delay_close;
 pub(crate) mod exit;
-pub(crate) mod fork;
 #[cfg(target_os = "linux")]
 mod signal_pipe;
 pub(crate) mod thread;
+
+pub(crate) use tenure_support::per_process as fork;

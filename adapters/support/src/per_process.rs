@@ -14,34 +14,38 @@ use std::{
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
 /// Identifies a process by the number of forks that led to it, so it differs from every ancestor's.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Generation(u32);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Generation(u32);
 
 impl Generation {
-    pub(crate) fn current() -> Self {
+    /// Returns the generation of this process.
+    pub fn current() -> Self {
         #[cfg(unix)]
         count_forks();
         Self(FORKS.load(Ordering::Relaxed))
     }
 
     /// Returns whether this is the generation of an ancestor.
-    pub(crate) fn is_inherited(self) -> bool {
+    pub fn is_inherited(self) -> bool {
         self.0 != FORKS.load(Ordering::Relaxed)
     }
 }
 
 /// A value of which each process gets its own, created on first use. It takes no lock.
-pub(crate) struct PerProcess<T> {
+#[derive(Debug, Default)]
+pub struct PerProcess<T> {
     slot: AtomicPtr<(Generation, T)>,
     owns: PhantomData<T>,
 }
 
 impl<T: Default + Send + Sync> PerProcess<T> {
-    pub(crate) const fn new() -> Self {
+    /// Creates one that has no value yet.
+    pub const fn new() -> Self {
         Self { slot: AtomicPtr::new(ptr::null_mut()), owns: PhantomData }
     }
 
-    pub(crate) fn get(&self) -> &T {
+    /// Returns this process's value.
+    pub fn get(&self) -> &T {
         loop {
             let old = self.slot.load(Ordering::Acquire);
             // SAFETY: a non-null pointer comes from `Box::into_raw`, and only `drop` frees it.
