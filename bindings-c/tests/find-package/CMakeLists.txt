@@ -14,7 +14,7 @@ foreach(name tenure tenure_client)
             message(FATAL_ERROR "${name} ${VERSION} was accepted as ${wrong}")
         endif()
     endforeach()
-    foreach(right "" ${series} "${VERSION};EXACT" "0.0.1...${VERSION}" "0.0.1...<999")
+    foreach(right "" 0.1 0.1.5 ${series} "${VERSION};EXACT" "0.0.1...${VERSION}" "0.0.1...<999")
         find_package(${name} ${right} REQUIRED)
     endforeach()
 
