@@ -1,8 +1,8 @@
 //! Reads and writes Tenure's records in an SQLite file, on a thread that may block.
 
-use std::{fmt, fs, path::PathBuf, sync::Arc, thread, time::Duration};
+use std::{fmt, fs, path::PathBuf, sync::Arc, time::Duration};
 
-use rusqlite::{Connection, OpenFlags, OptionalExtension as _, Row};
+use rusqlite::{Connection, OptionalExtension as _, Row};
 use tenure_dialects::record::{DialectError, Document, sqlite};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::{
@@ -12,12 +12,12 @@ use tenure_support::{
 };
 use tokio::sync::Semaphore;
 
-use crate::error::store_error;
-
-/// How long a statement waits for other connections: this many pauses of [`BUSY_PAUSE`]. SQLite's own
-/// pauses grow, which lets newer waiters overtake a renewal.
-const BUSY_PAUSES: i32 = 1_000;
-const BUSY_PAUSE: Duration = Duration::from_millis(2);
+#[cfg(unix)]
+use crate::private_copy::{self, Router};
+use crate::{
+    connection::{self, IfMissing},
+    error::RequestError,
+};
 
 /// The database file.
 ///
@@ -33,6 +33,9 @@ pub(crate) struct Database {
     pub(crate) may_be_missing: bool,
     /// Admits one request at a time, so that the others wait in order and can be cancelled.
     gate: Arc<Semaphore>,
+    /// Windows needs none, because its locks belong to a handle.
+    #[cfg(unix)]
+    router: Option<Arc<Router>>,
 }
 
 /// A row of [`sqlite::READ`] or [`sqlite::LIST`].
@@ -45,13 +48,19 @@ struct RecordRow {
 
 impl Database {
     pub(crate) fn new(path: PathBuf) -> Self {
-        Self { path, may_be_missing: false, gate: Arc::new(Semaphore::new(1)) }
+        Self {
+            path,
+            may_be_missing: false,
+            gate: Arc::new(Semaphore::new(1)),
+            #[cfg(unix)]
+            router: private_copy::is_declared().then(Arc::default),
+        }
     }
 
     /// Creates the file and the table, unless they exist.
     pub(crate) async fn create(&self) -> Result<(), StoreError> {
         let create = |connection: &Connection| connection.execute_batch(sqlite::SCHEMA);
-        self.run_with(OpenFlags::SQLITE_OPEN_CREATE, create).await
+        self.run_with(IfMissing::Create, create).await
     }
 
     /// Runs `work` on a new connection to the existing file.
@@ -59,7 +68,7 @@ impl Database {
         &self,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
-        self.run_with(OpenFlags::empty(), work).await
+        self.run_with(IfMissing::Fail, work).await
     }
 
     /// Like `run`, but returns an empty result if the file or table is missing and that is allowed.
@@ -78,28 +87,25 @@ impl Database {
         }
     }
 
-    /// Waits for earlier requests, opens a connection with these extra flags, and runs `work` on
-    /// it.
+    /// Waits for earlier requests, opens a connection, and runs `work` on it.
     async fn run_with<T: Send + 'static>(
         &self,
-        flags: OpenFlags,
+        if_missing: IfMissing,
         work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
     ) -> Result<T, StoreError> {
         let permit = Arc::clone(&self.gate).acquire_owned().await.map_err(StoreError::not_sent)?;
         let path = self.path.clone();
-        let request = move || {
-            let flags = flags | OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-            let mut connection = Connection::open_with_flags(path, flags)?;
-            connection.busy_handler(Some(wait_while_busy))?;
-            // With weaker settings, a power failure can undo a commit, and its token would repeat.
-            connection.execute_batch("PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON")?;
-            work(&connection)
-        };
-        let outcome = spawn_blocking(move || {
+        #[cfg(unix)]
+        let router = self.router.clone();
+        let outcome = spawn_blocking(move || -> Result<T, RequestError> {
             let _permit = permit;
-            without_fork(request)
+            #[cfg(unix)]
+            if let Some(router) = router {
+                return router.run(&path, if_missing, work);
+            }
+            without_fork(|| Ok(connection::run(connection::open(&path, if_missing)?, work)?))
         });
-        outcome.await.map_err(StoreError::unknown)?.map_err(|error| store_error(self, &error))
+        outcome.await.map_err(StoreError::unknown)?.map_err(|error| error.on(self))
     }
 
     fn stored(&self, row: &RecordRow) -> Result<Stored, StoreError> {
@@ -162,11 +168,6 @@ impl fmt::Display for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.path.to_string_lossy().escape_debug().fmt(f)
     }
-}
-
-fn wait_while_busy(pauses: i32) -> bool {
-    thread::sleep(BUSY_PAUSE);
-    pauses < BUSY_PAUSES
 }
 
 /// `uptime` must be from before the row was read, so that the age is never too high.

@@ -1,8 +1,58 @@
-use std::fmt::Display;
+use std::{fmt::Display, io};
 
-use rusqlite::ErrorCode;
+use rusqlite::{ErrorCode, ffi};
 use tenure_store::{ErrorKind, StoreError};
 use tenure_support::server_text;
+
+/// Why a request has failed.
+#[cfg_attr(not(unix), expect(dead_code, reason = "only Unix has threads for SQLite"))]
+pub(crate) enum RequestError {
+    Sqlite(rusqlite::Error),
+    NoThread(io::Error),
+    /// The request could cancel the application's locks. The text says what shows that.
+    Shared(&'static str),
+}
+
+impl RequestError {
+    #[cfg(unix)]
+    pub(crate) fn not_a_database() -> Self {
+        Self::like_sqlite(ffi::SQLITE_NOTADB, "file is not a database".into())
+    }
+
+    /// Converts the error of a request on `database`.
+    pub(crate) fn on(&self, database: &dyn Display) -> StoreError {
+        match self {
+            Self::Sqlite(error) => store_error(database, error),
+            Self::NoThread(error) => {
+                StoreError::not_sent(format!("{database}: cannot start SQLite's thread: {error}"))
+                    .with_kind(ErrorKind::Other)
+            }
+            Self::Shared(evidence) => StoreError::refused(format!(
+                "{database} {evidence}, and on this system Tenure's copy of SQLite could corrupt it \
+                 by cancelling the program's file locks: keep the locks in a file of their own, and \
+                 create the table for fenced transactions with the command `tenure store init`"
+            ))
+            .with_kind(ErrorKind::UnsafeSettings),
+        }
+    }
+
+    fn like_sqlite(code: i32, text: String) -> Self {
+        Self::Sqlite(rusqlite::Error::SqliteFailure(ffi::Error::new(code), Some(text)))
+    }
+}
+
+impl From<rusqlite::Error> for RequestError {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Sqlite(error)
+    }
+}
+
+/// For an error from before SQLite has used the file.
+impl From<io::Error> for RequestError {
+    fn from(error: io::Error) -> Self {
+        Self::like_sqlite(ffi::SQLITE_CANTOPEN, format!("unable to open database file: {error}"))
+    }
+}
 
 /// Converts an error of SQLite on `database`.
 pub(crate) fn store_error(database: &dyn Display, error: &rusqlite::Error) -> StoreError {

@@ -95,6 +95,34 @@ async fn a_long_transaction_is_a_temporary_refusal_in_either_journal_mode() {
     }
 }
 
+/// One SQLite passes descriptors between its connections, so they must be in one descriptor table.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_shared_sqlite_closes_no_other_file_and_leaves_no_lock() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let (_folder, path, store) = store().await;
+    let application = Connection::open(&path).unwrap();
+    application.execute_batch("PRAGMA journal_mode = wal; CREATE TABLE orders (id)").unwrap();
+    let inode = format!(":{} ", fs::metadata(&path).unwrap().ino());
+    let is_locked = || {
+        let own = fs::read_dir("/proc/self/fdinfo").unwrap().flatten();
+        own.filter_map(|entry| fs::read_to_string(entry.path()).ok()).any(|it| it.contains(&inode))
+    };
+    let descriptors = || {
+        let all = fs::read_dir("/proc/self/fd").unwrap().flatten();
+        all.filter(|entry| fs::read_link(entry.path()).is_ok_and(|file| file == path)).count()
+    };
+
+    // The application has a lock, so SQLite keeps the store's descriptor open until that ends.
+    execute(&store, &name("nightly"), acquire(1)).await.unwrap();
+    assert_eq!((descriptors(), is_locked()), (2, true));
+
+    drop(application);
+    assert_eq!(descriptors(), 0);
+    Connection::open(&path).unwrap().execute_batch("PRAGMA journal_mode = delete").unwrap();
+}
+
 #[tokio::test]
 async fn a_holder_notices_that_the_file_was_replaced() {
     let (_folder, path, store) = store().await;

@@ -17,6 +17,11 @@ pub const TENURE_CLIENT_FOREVER: i64 = -1;
 
 /// Runs the body of an exported function, and turns an error or a panic into a status.
 pub(crate) fn call(body: impl FnOnce() -> Result) -> tenure_client_status {
+    // The shared library exports none of SQLite's symbols, and in the static one `cargo xtask`
+    // renames them. So the application's SQLite is another copy.
+    #[cfg(all(unix, feature = "sqlite"))]
+    tenure::sqlite::declare_private_copy();
+
     let outcome =
         catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|panic| Err(Error::panic(&*panic)));
     outcome.map_or_else(Error::report, |()| TENURE_CLIENT_OK)

@@ -34,6 +34,8 @@ internal sealed class Child : IDisposable
 
     public void CloseInput() => process.StandardInput.Close();
 
+    public void Kill() => process.Kill(entireProcessTree: false);
+
     public Task FreezeAsync()
     {
         Equal(0, Kill(process.Id, SigStop));

@@ -78,6 +78,19 @@ pub(super) fn linked_statically() -> Result<()> {
     Ok(())
 }
 
+/// Checks that the static library neither defines nor needs a symbol of an application's SQLite.
+pub(super) fn hides_its_sqlite() -> Result<()> {
+    let library = prefix().join("lib/libtenure_client.a");
+    let symbols = output(command("readelf").args(["--syms", "--wide"]).arg(library))?;
+    let global = symbols.lines().filter(|line| !line.contains(" LOCAL "));
+    let names: Vec<_> = global.filter_map(|line| line.split_whitespace().last()).collect();
+    ensure!(names.contains(&"tenure_client_connect"), "readelf lists no symbols");
+
+    let public: Vec<_> = names.iter().filter(|name| name.starts_with("sqlite3")).collect();
+    ensure!(public.is_empty(), "the static library has {public:?}");
+    Ok(())
+}
+
 /// Runs the core cases on some stores that [`shared`] leaves out. This uses the static library,
 /// from which a linker takes only the objects that something refers to.
 pub(super) fn on_more_stores() -> Result<()> {

@@ -16,6 +16,7 @@ use super::{
     cmake,
     format::Format,
     library::{CLIENT, Library, SANS_IO},
+    private_sqlite::read_static_library,
 };
 use crate::{
     build_tools::{self, ARCHIVER, C_COMPILER, OPENSSL, Tool},
@@ -120,7 +121,7 @@ impl Library {
         run(build.arg(format!("--print=native-static-libs={}", needed.display())))?;
         self.copy_shared(Format::HOST, prefix, &built, fs::read_to_string(needed)?.trim())?;
         let archive = prefix.join(format!("lib/lib{}.a", self.name));
-        fs::copy(built.join(format!("{}.a", self.artifact)), archive)?;
+        fs::write(archive, read_static_library(&built.join(format!("{}.a", self.artifact)))?)?;
         Ok(())
     }
 

@@ -13,6 +13,7 @@ pub(crate) mod kit;
 pub(crate) mod library;
 mod life;
 mod parallel;
+pub(crate) mod private_sqlite;
 mod programs;
 mod refusals;
 mod replication;
@@ -152,6 +153,7 @@ fn installed_steps(report: &mut Report, profile: Profile) {
         [SANS_IO, CLIENT].iter().try_for_each(|library| library.install(&prefix(), profile, &[]))
     });
     report.step("c: both static libraries in one program", client::linked_statically);
+    report.step("c: the static client has no symbol of SQLite", client::hides_its_sqlite);
     report.step("c: find_package", || find_package::takes_a_lock(&find_package::TARGETS));
     report.step("c: the client's core cases on more stores", client::on_more_stores);
 }

@@ -47,7 +47,11 @@ impl Archive {
     }
 
     pub(super) fn text(&mut self, path: &str, text: &str) -> Result<()> {
-        self.append(path, 0o644, text.as_bytes())
+        self.bytes(path, text.as_bytes())
+    }
+
+    pub(super) fn bytes(&mut self, path: &str, bytes: &[u8]) -> Result<()> {
+        self.append(path, 0o644, bytes)
     }
 
     pub(super) fn file(&mut self, path: &str, source: &Path) -> Result<()> {

@@ -15,6 +15,7 @@ use crate::{
         cmake,
         format::Format,
         library::{CLIENT, Library, SANS_IO},
+        private_sqlite::read_static_library,
         wasm,
     },
     shell::run,
@@ -88,7 +89,7 @@ fn add_binaries(
         let file = |extension| built.join(format!("{stem}.{extension}"));
         archive.executable(&format!("bin/{stem}.dll"), &file("dll"))?;
         archive.file(&format!("lib/{name}.lib"), &file("dll.lib"))?;
-        archive.file(&format!("lib/{name}_static.lib"), &file("lib"))?;
+        archive.bytes(&format!("lib/{name}_static.lib"), &read_static_library(&file("lib"))?)?;
         return Ok(format!("bin/{stem}.dll"));
     };
 
@@ -97,7 +98,7 @@ fn add_binaries(
     let file = |extension| built.join(format!("{artifact}.{extension}"));
     archive.executable(&format!("lib/{versioned}"), &file(extension))?;
     archive.symlink(&format!("lib/lib{name}.{extension}"), &versioned)?;
-    archive.file(&format!("lib/lib{name}.a"), &file("a"))?;
+    archive.bytes(&format!("lib/lib{name}.a"), &read_static_library(&file("a"))?)?;
     Ok(format!("lib/{versioned}"))
 }
 

@@ -18,6 +18,9 @@ use crate::{
     shell::{command, output, root, run},
 };
 
+/// Where the static client is installed, in the work folder.
+const STATIC_PREFIX: &str = "static";
+
 pub(crate) fn build(report: &mut Report) {
     report.step("go: the C client and the command", || WORK_FOLDER.prepare());
     report.step("go: go vet", || {
@@ -106,6 +109,9 @@ fn install_step(report: &mut Report) {
         newcomer::waits_for_the_command(|| Ok(WORK_FOLDER.command(outside.path().join("nightly"))))
     });
     report.step("go: the README's static executable", static_executable);
+    report.step("go: a static executable with the application's SQLite", || {
+        go_databases::shares_a_file_when_static(&WORK_FOLDER.path(STATIC_PREFIX))
+    });
 }
 
 /// Builds the example with the README's command for a static executable, and runs it.
@@ -116,7 +122,7 @@ fn static_executable() -> Result<()> {
     let recipe = recipe.context("the README has no static build")?;
 
     let outside = new_module()?;
-    let prefix = WORK_FOLDER.emptied("static")?;
+    let prefix = WORK_FOLDER.emptied(STATIC_PREFIX)?;
     c::install::client(&prefix, &c::install::Options::parse(&[])?)?;
     let mut build = in_module(Path::new("sh"));
     build.args(["-c", &recipe.replacen("go", "\"$0\"", 1)]).arg(setup::GO.program()?);

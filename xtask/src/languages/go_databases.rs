@@ -4,7 +4,7 @@
 use std::os::unix::fs::symlink;
 #[cfg(windows)]
 use std::os::windows::fs::symlink_dir as symlink;
-use std::{ffi::OsString, fs, process::Command};
+use std::{ffi::OsString, fs, path::Path, process::Command};
 
 use anyhow::{Context as _, Result};
 
@@ -66,6 +66,18 @@ pub(super) fn long_steps(report: &mut Report) {
         });
         report.add(job.run().step);
     }
+}
+
+/// Runs the test of one file for the application and the locks, linked statically to the system's
+/// SQLite and to the client in `prefix`.
+pub(super) fn shares_a_file_when_static(prefix: &Path) -> Result<()> {
+    link_module()?;
+    let mut test = with_drivers()?;
+    test.args(["test", "-count=1", "-run=OnOneFile", "-tags=netgo,osusergo"]);
+    test.arg("-ldflags=-linkmode external -extldflags '-static -lm -ldl'");
+    // Go's cache would keep what pkg-config said about the other prefix.
+    test.env("GOCACHE", prefix.join("cache")).env("PKG_CONFIG_PATH", prefix.join("lib/pkgconfig"));
+    run(&mut test)
 }
 
 fn job(drivers: &'static Drivers, adjust: fn(&mut Command) -> Result<()>) -> Job {
