@@ -78,6 +78,48 @@ func TestAWaitForTheLockedTableEnds(t *testing.T) {
 	}, postgres, mysql)
 }
 
+func TestItAndATransactionsLockExcludeEachOther(t *testing.T) {
+	const try = "SELECT pg_try_advisory_xact_lock(('x' || left(encode(sha256($1), 'hex'), 16))::bit(64)::bigint)"
+
+	each(t, func(f *fixture) {
+		other, err := pgx.Connect(f.ctx, postgresSource(f.address))
+		f.ok(err)
+		defer other.Close(f.ctx)
+		execute := func(text string) {
+			_, err := other.Exec(f.ctx, text)
+			f.ok(err)
+		}
+		tryToLock := func() (isHeld bool) {
+			f.ok(other.QueryRow(f.ctx, try, []byte(f.name)).Scan(&isHeld))
+			return isHeld
+		}
+		hasWaiter := func() bool {
+			return f.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'advisory' AND datname = current_database()") != "0"
+		}
+
+		execute("BEGIN")
+		lease := f.holder(1)
+		resume := f.pause(lease)
+		f.require(!tryToLock(), "a transaction got the lock during the block")
+		f.ok(resume())
+
+		f.require(tryToLock(), "the lock has outlasted the block")
+		err = lease.Fenced(f.ctx, f.forbidden(), tenure.FenceTimeout(short))
+		f.is(err, tenure.ErrFenceTimeout, "advisory lock", fmt.Sprintf("backend %d ", other.PgConn().PID()))
+
+		// A call with a received token gives way to a newer one that is behind it.
+		late := spawn(func() error { return tenure.Fenced(f.ctx, f.name, 1, f.forbidden()) })
+		f.eventually("the late call waits", hasWaiter)
+		current := spawn(func() error { return tenure.Fenced(f.ctx, f.name, 2, f.deposit()) })
+		f.is(<-late, tenure.ErrStaleToken)
+
+		f.eventually("the current call waits", hasWaiter)
+		execute("UPDATE counters SET total = 10; COMMIT")
+		f.ok(<-current)
+		f.hasTotal(11)
+	}, postgres)
+}
+
 func TestNoUpdateIsLostAtAnyIsolationLevel(t *testing.T) {
 	each(t, func(f *fixture) {
 		var committed atomic.Int32

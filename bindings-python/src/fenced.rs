@@ -18,7 +18,8 @@ use tenure_support::{fenced_queue, locked};
 use crate::{convert::duration, operation::Operation, store::to_token};
 
 /// The name of a step, and for a statement its text and values. A failure has its message as the text,
-/// and its kind and the index of its claim as the values.
+/// and its kind and the index of its claim as the values. A rollback's value is the stage of the next
+/// transaction.
 type RawStep = (&'static str, String, Vec<String>);
 
 /// The fenced transactions of one lease, or of one name's received tokens, on one database.
@@ -43,6 +44,11 @@ impl FencedQueue {
     #[getter]
     fn has_installed(&self) -> bool {
         self.0.has_installed()
+    }
+
+    fn note_token(&self, token: &Bound<'_, PyInt>) -> crate::error::Result<()> {
+        self.0.note_token(to_token(token)?);
+        Ok(())
     }
 
     fn join(&self, timeout: f64) -> FencedPlace {
@@ -178,10 +184,11 @@ impl FencedCall {
     }
 
     /// Returns the first step of the next transaction.
-    fn start(&mut self, remaining: f64) -> RawStep {
+    fn start(&mut self, place: &FencedPlace) -> RawStep {
         let claims = self.settings.claims();
         let call = self.settings.call(&claims);
-        let (attempt, step) = Attempt::start(&call, self.progress, duration(remaining));
+        self.progress.newest_token = place.0.newest_token();
+        let (attempt, step) = Attempt::start(&call, self.progress, place.0.remaining());
         self.attempt = Some(attempt);
         to_raw(step, &mut self.progress)
     }
@@ -250,7 +257,8 @@ fn to_raw(step: Step<'_>, progress: &mut Progress) -> RawStep {
         }
         Step::RollBackAndContinue(next) => {
             *progress = next;
-            "roll_back_and_continue"
+            let stage = if next.stage == Stage::Install { "install" } else { "work" };
+            return ("roll_back_and_continue", String::new(), vec![stage.to_owned()]);
         }
     };
     (name, String::new(), Vec::new())

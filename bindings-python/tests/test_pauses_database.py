@@ -15,7 +15,7 @@ from pauses_bank import ADD, NAME
 from tenure.testing import checkpoint, explore_pauses, explore_pauses_async
 
 SERVERS = ["postgres", "mysql", "sqlite"]
-OWN_SQL = re.compile(r"tenure_|WITH saved|txid_current|PRAGMA|SET TRANSACTION|SET SESSION|BEGIN")
+OWN_SQL = re.compile(r"tenure_|WITH given|txid_current|PRAGMA|SET TRANSACTION|SET SESSION|BEGIN")
 
 # Points of a deposit with one statement.
 AFTER_INSTALL = 3

@@ -25,13 +25,18 @@ js_enum!(Stage: FromJs, ToJs { Probe, Install, Work, WorkAfterInstall });
 
 js_struct! {
     /// What one transaction of a call passes on to the next.
-    struct FencedProgress: FromJs, ToJs { stage: Stage, blocked_at: Option<u32> }
+    struct FencedProgress: FromJs, ToJs {
+        stage: Stage,
+        blocked_at: Option<u32>,
+        advisory_setbacks: Option<u32>,
+    }
 }
 
 js_struct! {
     struct FencedQuestion: FromJs {
         claims: Vec<FenceOffer>,
         progress: FencedProgress,
+        newest_token: Option<Token>,
         remaining: Micros,
         idle_timeout: Option<Micros>,
         enclosing: Vec<u32>,
@@ -100,8 +105,7 @@ fn run(
         enclosing: &question.enclosing,
         is_in_test_transaction: false,
     };
-    let FencedProgress { stage, blocked_at } = question.progress;
-    let progress = Progress { stage, blocked_at: blocked_at.map(|index| index as usize) };
+    let progress = to_progress(question);
 
     let (mut attempt, mut step) = Attempt::start(&call, progress, question.remaining);
     if question.sends_opening
@@ -156,8 +160,21 @@ fn to_claim(offer: &FenceOffer) -> Claim<'_> {
     Claim { name: offer.resource.as_bytes(), token: offer.token }
 }
 
-fn to_js_progress(Progress { stage, blocked_at }: Progress) -> FencedProgress {
-    FencedProgress { stage, blocked_at: blocked_at.map(|index| index as u32) }
+fn to_progress(FencedQuestion { progress, newest_token, .. }: &FencedQuestion) -> Progress {
+    Progress {
+        stage: progress.stage,
+        blocked_at: progress.blocked_at.map(|index| index as usize),
+        advisory_setbacks: progress.advisory_setbacks.unwrap_or(0),
+        newest_token: *newest_token,
+    }
+}
+
+fn to_js_progress(progress: Progress) -> FencedProgress {
+    FencedProgress {
+        stage: progress.stage,
+        blocked_at: progress.blocked_at.map(|index| index as u32),
+        advisory_setbacks: Some(progress.advisory_setbacks),
+    }
 }
 
 fn failure(error: Error) -> FencedOutcome {

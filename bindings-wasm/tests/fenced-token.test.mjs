@@ -7,10 +7,11 @@ import { test } from "node:test";
 
 import { PostgresFence, fenced } from "tenure";
 import { Ticket, detach } from "tenure/ticket";
+import { lockTransaction } from "tenure/transaction";
 
-import { deferred } from "./behaviour/helpers.mjs";
+import { deferred, until } from "./behaviour/helpers.mjs";
 import { openClient } from "./fenced/clients.mjs";
-import { counter, isPending, managerOf, never, otherUrl, url } from "./fenced/database.mjs";
+import { counter, hasWaiter, inOpenTransaction, isPending, managerOf, never, otherUrl, url } from "./fenced/database.mjs";
 import { skipper } from "./skip-time.mjs";
 import { serve } from "./workerd.mjs";
 
@@ -27,6 +28,21 @@ test("every entry point with PostgreSQL has it, and it takes a ticket's name and
       assert.equal(await exported.fenced(ticket.name, ticket.token, pool, () => entry), entry);
     }
   }
+});
+
+test("a call that waits for the advisory lock gives way to a newer token behind it", limit, async (t) => {
+  const [pool, { name }] = [open(t), await counter(t)];
+
+  await inOpenTransaction(async (other) => {
+    await lockTransaction(other, name);
+    const late = fenced(name, 1n, pool, never);
+    await until(hasWaiter);
+    const current = fenced(name, 2n, pool, () => "done");
+
+    await assert.rejects(late, { name: "StaleTokenError", highest: 2n });
+    await other.query("COMMIT");
+    assert.equal(await current, "done");
+  });
 });
 
 test("a bad name or token is refused as by a fence, before a connection is taken", limit, async (t) => {

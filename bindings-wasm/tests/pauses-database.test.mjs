@@ -8,6 +8,7 @@ import { Kysely, PostgresDialect, sql as kyselySql } from "kysely";
 import pg from "pg";
 import { LockManager, StaleTokenError, fenced, postgres } from "tenure";
 import { checkpoint, explorePauses } from "tenure/testing";
+import { lockTransaction } from "tenure/transaction";
 
 import { blocksOf, evaluate } from "./fenced/guide.mjs";
 import { startPostgres } from "./servers.mjs";
@@ -16,7 +17,7 @@ const limit = { timeout: 300_000 };
 
 const NAME = "account:7";
 const ADD = "UPDATE accounts SET balance = balance + 10";
-const OWN_SQL = /tenure_|WITH saved|txid_current|SET TRANSACTION|BEGIN|COMMIT|ROLLBACK/;
+const OWN_SQL = /tenure_|WITH given|txid_current|SET TRANSACTION|BEGIN|COMMIT|ROLLBACK/;
 
 /** The schedule in which the work is paused after its block's statement, and the rival is not paused. */
 const IN_BLOCK = "6.9.aware";
@@ -273,4 +274,25 @@ test("a test's own hooks keep their schedules and replays", limit, async (t) => 
   const message = await timeline(pool, deposit, "20.1.unaware", options);
   assert.match(message, /A installs token 1\n.*A commits\n.*A is paused at point 20: after the commit/s);
   assert.doesNotMatch(message, OWN_SQL);
+});
+
+test("no pause loses a deposit beside a transaction's lock", limit, async (t) => {
+  const pool = poolOf(t);
+  const readAndWrite = async (client) => write(client, (await read(client)) + 10);
+  const withFence = (locks) => locks.fenced(NAME, pool, readAndWrite);
+  const withLock = (key) => (store) =>
+    new LockManager(store).request(NAME, async () => {
+      const client = await pool.connect();
+      try {
+        await client.query("BEGIN");
+        await lockTransaction(client, key);
+        await readAndWrite(client);
+        await client.query("COMMIT");
+      } finally {
+        client.release();
+      }
+    });
+
+  assert.ok((await explore(pool, withFence, { rival: withLock(NAME) })).blocked > 0);
+  await assert.rejects(explore(pool, withFence, { rival: withLock("another name") }), /the balance is 10/);
 });

@@ -23,9 +23,10 @@ const IN_FAILED_TRANSACTION: &str = "25P02";
 const LOCK_NOT_AVAILABLE: &str = "55P03";
 const SERIALIZATION_FAILURE: &str = "40001";
 
-// The positions of two parameters in the statement that raises the fence.
+// The positions of some parameters in the statement that raises the fence.
 const WAIT_PARAMETER: usize = 0;
 const TOKEN_PARAMETER: usize = 4;
+const SLICE_PARAMETER: usize = 7;
 
 /// How long after its timeout a call may still run, not counting its pauses.
 const SLACK: Duration = Duration::from_secs(2);
@@ -116,8 +117,9 @@ impl Database {
             Some(if transaction.has_failed { Err(DIVISION_BY_ZERO) } else { Ok(Vec::new()) })
         } else if text.contains("INSERT") {
             let highest = self.raise(holder, transaction, statement)?;
-            let row =
-                |highest: u64| [&highest.to_string(), &id, &id, "false", "0"].map(String::from);
+            let row = |highest: u64| {
+                [&highest.to_string(), &id, &id, "false", "0", "held"].map(String::from)
+            };
             Some(highest.map(|highest| row(highest).to_vec()))
         } else {
             Some(Ok(vec![id]))
@@ -375,7 +377,7 @@ fn an_opening_commits_only_the_install_of_one_fence() {
     let one = holder(&claims[0], &mut Random(0)).call;
     let two = Call { claims: &claims, ..one };
     let on_mysql = Call { dialect: Server::Mysql.dialect(), ..one };
-    let timed_out = Progress { stage: Stage::Install, blocked_at: Some(0) };
+    let timed_out = Progress { blocked_at: Some(0), ..Stage::Install.into() };
 
     let commits = |call: Call<'_>, progress: Progress| {
         let (mut attempt, _) = Attempt::start(&call, progress, Duration::ZERO);
@@ -389,4 +391,31 @@ fn an_opening_commits_only_the_install_of_one_fence() {
     assert_eq!(commits(one, Stage::Probe.into()), None);
     assert_eq!(commits(one, timed_out), None);
     assert_eq!(commits(on_mysql, Stage::Install.into()), None);
+}
+
+#[test]
+fn waits_for_a_busy_advisory_lock_grow_and_alternate_with_tries() {
+    let claim = Claim { name: b"orders", token: Token::MIN };
+    let call = holder(&claim, &mut Random(0)).call;
+    let busy = Answer::Done { row: &["1", "7", "7", "false", "0", "busy"], is_autocommit: false };
+
+    let slices = |remaining: Duration| {
+        let mut progress = Progress::from(Stage::Work);
+        let mut slices = Vec::new();
+        for _ in 0..12 {
+            let (mut attempt, _) = Attempt::start(&call, progress, remaining);
+            let check = attempt.next(&call, Answer::Done { row: &[], is_autocommit: false });
+            let Step::Send(statement) = check else { panic!("{check:?}") };
+            let slice = statement.values().nth(SLICE_PARAMETER).unwrap().to_string();
+
+            let answer = if slice == "0" { busy } else { Answer::Error(LOCK_NOT_AVAILABLE) };
+            let step = attempt.next(&call, answer);
+            let Step::RollBackAndContinue(next) = step else { panic!("{step:?}") };
+            progress = next;
+            slices.push(slice);
+        }
+        slices.join(" ")
+    };
+    assert_eq!(slices(Duration::MAX), "0 1000 0 2000 0 4000 0 8000 0 16000 0 16000");
+    assert_eq!(slices(Duration::from_secs(3)), "0 1000 0 2000 0 3000 0 3000 0 3000 0 3000");
 }

@@ -11,11 +11,12 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc, Mutex, Weak,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use tenure_core::Token;
 use tokio::{sync::OwnedMutexGuard, time::Instant};
 
 use crate::{fenced_commits::CommitCounter, mutex::locked};
@@ -32,6 +33,8 @@ struct Shared {
     turn: Arc<tokio::sync::Mutex<()>>,
     activity: Mutex<Activity>,
     has_installed: AtomicBool,
+    /// The highest token that a call has received, or 0.
+    newest_token: AtomicU64,
     commits: CommitCounter,
     /// The queue's key in [`NAMED`], if it belongs to no lease.
     name: Option<Box<[u8]>>,
@@ -71,6 +74,11 @@ impl FencedQueue {
         let shared = Arc::new(shared);
         queues.insert(name.into(), Arc::downgrade(&shared));
         Self(shared)
+    }
+
+    /// Records the token that a new call has received.
+    pub fn note_token(&self, token: Token) {
+        self.0.newest_token.fetch_max(token.get(), Ordering::Relaxed);
     }
 
     /// Returns whether the calls of this queue have a lease, instead of a received token.
@@ -152,6 +160,12 @@ impl Place {
         let changed_at = locked(&self.queue.0.activity).changed_at;
         let since = changed_at.map_or(self.joined_at, |at| at.max(self.joined_at));
         self.timeout.saturating_sub(since.elapsed())
+    }
+
+    /// Returns the highest token that a call of the queue has received, if any has.
+    #[must_use]
+    pub fn newest_token(&self) -> Option<Token> {
+        Token::new(self.queue.0.newest_token.load(Ordering::Relaxed))
     }
 
     /// Returns the message for a call whose time is up before its turn.

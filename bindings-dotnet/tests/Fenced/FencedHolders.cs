@@ -97,6 +97,28 @@ internal static class FencedHolders
     }
 
     [DatabaseTest(Postgres)]
+    private static async Task ItAndATransactionsLockExcludeEachOther(Bank bank)
+    {
+        var tryToLock = $"SELECT pg_try_advisory_xact_lock(('x' || left(encode(sha256('{bank.Name}'), 'hex'), 16))::bit(64)::bigint)::text";
+        await using var other = await bank.Other.OpenConnectionAsync();
+        await other.QueryAsync("BEGIN");
+
+        await using var lease = await bank.Take();
+        var paused = await PausedBlock.StartAsync(bank, lease);
+        Equal("false", await other.QueryAsync(tryToLock));
+        await paused.ResumeAsync();
+
+        Equal("true", await other.QueryAsync(tryToLock));
+        var pid = await other.QueryAsync("SELECT pg_backend_pid()");
+        await ThrowsAsync<FenceTimeoutException>(() => lease.FencedAsync(bank.Source, MustNotRun, Bank.Impatient), $"backend {pid} ");
+
+        var waiting = lease.FencedAsync(bank.Source, Deposit, new() { Timeout = WaitLimit });
+        await other.QueryAsync("COMMIT");
+        await waiting;
+        await bank.HasBalance(2);
+    }
+
+    [DatabaseTest(Postgres)]
     private static async Task AnIdleTimeoutLetsTheSuccessorIn(Bank bank)
     {
         var first = await bank.Take();

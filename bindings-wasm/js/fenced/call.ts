@@ -112,6 +112,7 @@ export class Call {
     const question = {
       claims: this.#claims,
       progress,
+      newestToken: this.#queue.newestToken,
       remaining: this.#queue.remaining(this.#place),
       idleTimeout: this.#idleTimeout,
       enclosing: this.#enclosing.map(({ transaction }) => transaction),

@@ -1,4 +1,5 @@
 // Recognises the user's database client, and gives each kind the same two operations.
+import type { Instant } from "../base/vocabulary.js";
 import { MAX_TIMEOUT } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import { hasQuery } from "../stores/postgres/database.js";
@@ -44,6 +45,9 @@ const PLACEHOLDER = /\$\d/g;
 
 /** Prisma's default for the `timeout` of a transaction, in ms. */
 const PRISMA_TIMEOUT = 5_000;
+
+/** When the time of each transaction of Prisma began to count. Tenure's own statements, which may wait, move that on. */
+const prismaStarts = new WeakMap<object, Instant>();
 
 /** Throws a `TypeError` for an unknown client, and for one that stands for a transaction. @internal */
 export function clientOf(database: any, options: FencedOptions): Client {
@@ -156,7 +160,12 @@ function prisma(client: any, options: FencedOptions): Client {
     pool: client,
     transaction: (work) =>
       hasDriverAdapter ? withLateTimeout(client, work, settings) : client.$transaction(work, settings),
-    query: (transaction, text, values) => transaction.$queryRawUnsafe(text, ...values),
+    async query(transaction, text, values) {
+      const sentAt = clock.now();
+      const rows = await transaction.$queryRawUnsafe(text, ...values);
+      if (hasDriverAdapter) prismaStarts.set(transaction, prismaStarts.get(transaction)! + clock.now() - sentAt);
+      return rows;
+    },
   };
 }
 
@@ -173,9 +182,9 @@ function withLateTimeout(
 ): PromiseLike<unknown> {
   const timeout = Number(settings?.timeout ?? client._engineConfig.transactionOptions?.timeout ?? PRISMA_TIMEOUT);
   const timedWork = async (transaction: any) => {
-    const began = clock.now();
+    prismaStarts.set(transaction, clock.now());
     await work(transaction);
-    if (clock.now() - began > timeout * 1_000) {
+    if (clock.now() - prismaStarts.get(transaction)! > timeout * 1_000) {
       throw new RolledBackError(
         `it outlasted its timeout of ${timeout} ms: raise that with the option { transaction: { timeout } }, or in ` +
           "the transactionOptions of Prisma's client",

@@ -48,6 +48,8 @@ export async function fenced(name: string, token: Token, ...args: unknown[]): Pr
   const settings = toSettings(given);
 
   const queue = queueOf(name);
+  if (token > (queue.newestToken ?? 0n)) queue.newestToken = token;
+
   const caller: Caller = {
     claims: [{ resource: name, token }],
     defaultTimeout: DEFAULT_TIMEOUT,

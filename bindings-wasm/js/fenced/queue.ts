@@ -3,7 +3,7 @@
 import { Alarm } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import { deferred } from "../lease/held-lease.js";
-import type { Instant, Micros } from "../base/vocabulary.js";
+import type { Instant, Micros, Token } from "../base/vocabulary.js";
 import { Heartbeat } from "../runtime/workers.js";
 import { FenceTimeoutError, about } from "./errors.js";
 
@@ -29,6 +29,8 @@ export interface Place {
 
 /** @internal */
 export class FencedQueue {
+  /** The highest token that a call has received. A lease's calls have received none. */
+  newestToken: Token | undefined;
   /** The function that gives each waiting call its turn, oldest first. */
   readonly #waiters = new Map<Place, () => void>();
   /** Set if the calls can belong to several HTTP requests of a Worker, whose runtime cancels them without notice. */

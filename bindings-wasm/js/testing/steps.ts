@@ -125,12 +125,13 @@ class ObservedTransaction {
   /** Reports what the result of a statement that has locked a fence means. */
   #judge(result: any): void {
     const { side, claims } = this.#context;
-    const [highest] = Object.values((result?.rows ?? result)?.[0] ?? {}).map(String);
+    const cells = Object.values((result?.rows ?? result)?.[0] ?? {}).map(String);
+    const [highest] = cells;
     if (!highest || !/^\d+$/.test(highest)) return;
 
     const { token } = claims[this.#admitted]!;
     if (BigInt(highest) > token) side.reportStep("is rejected");
-    if (BigInt(highest) === token) this.#admitted++;
+    if (BigInt(highest) === token && !cells.includes("busy")) this.#admitted++;
     if (!this.#isInstall && this.#admitted === claims.length) side.reportStep("is admitted");
   }
 

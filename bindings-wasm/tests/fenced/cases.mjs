@@ -4,9 +4,10 @@ import { AsyncResource } from "node:async_hooks";
 import { describe, test } from "node:test";
 
 import { LockManager, fenced, memory, postgres } from "tenure";
+import { lockTransaction } from "tenure/transaction";
 
 import { deferred, quiet, until } from "../behaviour/helpers.mjs";
-import { counter, hasWaiter, never, pooledUrl, standIn, url, withLockedFenceTable } from "./database.mjs";
+import { counter, hasWaiter, inOpenTransaction, never, pooledUrl, standIn, url, withLockedFenceTable } from "./database.mjs";
 import { OUTCOMES, lostBeforeConnection, sixteenLongBlocks } from "./outcomes.mjs";
 
 const limit = { timeout: 120_000 };
@@ -36,6 +37,8 @@ export function describeFenced(title, open) {
     each("of sixteen blocks that outlast the TTL, those that start commit", sixteenLongBlocks, url, 4);
     each("a nested call on a pool of one connection fails", nestedOnFullPool, url, 1);
     each("behind PgBouncer, a successor waits for a holder that is paused inside", pausedInside, pooledUrl);
+    each("it and a transaction's lock exclude each other", besideTransactionLock);
+    each("behind PgBouncer, it and a transaction's lock exclude each other", besideTransactionLock, pooledUrl);
     each("behind PgBouncer, sixty calls leave the pool free", sixtyCalls, pooledUrl);
   });
 }
@@ -87,6 +90,25 @@ async function pausedInside(scene) {
     await until(hasWaiter);
   });
   assert.deepEqual([await successor, await total()], [2, 2]);
+}
+
+async function besideTransactionLock(scene) {
+  const { db, name, holder, increment } = scene;
+  const lease = await holder(1);
+
+  await inOpenTransaction(async (other) => {
+    const tryToLock = () => lockTransaction(other, name, { ifAvailable: true });
+    await scene.paused(lease, {}, () => assert.rejects(tryToLock(), { name: "LeaseDeniedError" }));
+
+    await lockTransaction(other, name);
+    const timedOut = { name: "FenceTimeoutError", message: new RegExp(`advisory lock.* backend ${other.processID} `) };
+    await assert.rejects(lease.fenced(db, { timeout: SHORT }, never), timedOut);
+
+    const waiting = lease.fenced(db, increment);
+    await until(hasWaiter);
+    await other.query(`UPDATE counters SET total = 10 WHERE name = '${name}'; COMMIT`);
+    assert.equal(await waiting, 11);
+  });
 }
 
 async function sixtyCalls(scene, t) {

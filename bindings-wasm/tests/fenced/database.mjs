@@ -65,12 +65,20 @@ export async function counter(t) {
 export const hasWaiter = () => admin("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
 
 /** Runs `work` while the whole table of fences is locked. */
-export async function withLockedFenceTable(work) {
+export function withLockedFenceTable(work) {
+  return inOpenTransaction(async (client) => {
+    await client.query("LOCK tenure_v1_fence");
+    await work();
+  });
+}
+
+/** Passes `work` a client of its own that has begun a transaction. */
+export async function inOpenTransaction(work) {
   const client = new pg.Client(url);
   await client.connect();
   try {
-    await client.query("BEGIN; LOCK tenure_v1_fence");
-    await work();
+    await client.query("BEGIN");
+    await work(client);
   } finally {
     await client.end();
   }

@@ -11,12 +11,13 @@ import { promisify } from "node:util";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { Sequelize } from "sequelize";
 import { LockManager, postgres } from "tenure";
+import { lockTransaction } from "tenure/transaction";
 import { DataSource } from "typeorm";
 
 import { quiet, until } from "../behaviour/helpers.mjs";
 import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
-import { TTL, admin, counter, managerOf, otherUrl, url } from "../fenced/database.mjs";
+import { TTL, admin, counter, hasWaiter, inOpenTransaction, managerOf, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
 import { skipper } from "../skip-time.mjs";
 import { describeTransactionLock } from "../transaction-lock-cases.mjs";
@@ -132,6 +133,23 @@ test("Prisma's timeouts do not roll back under a running block", limit, async (t
     await assert.rejects(lease.fenced(client, longBlock), /outlasted its timeout of 1 ms/);
   }
   assert.deepEqual([finished, await total()], [4, 2]);
+});
+
+test("a wait for a transaction's lock does not count towards Prisma's timeout", limit, async (t) => {
+  const skip = skipper(t);
+  const { db, close } = openPrisma(url, 2, { timeout: 60_000 });
+  t.after(close);
+  const { name, holder } = await counter(t);
+  const lease = await holder(1);
+
+  await inOpenTransaction(async (other) => {
+    await lockTransaction(other, name);
+    const waiting = lease.fenced(db, () => "done");
+    await until(hasWaiter);
+    skip(61_000);
+    await other.query("COMMIT");
+    assert.equal(await waiting, "done");
+  });
 });
 
 test("Prisma's timeout is the call's, else the client's, else 5 s", limit, async (t) => {

@@ -5,7 +5,7 @@ const ID = "7";
 
 const database = {
   runTransaction: (work) => work(),
-  runQuery: async (_, text, values) => [values.length > 0 ? ["1", ID, ID, "false", "0"] : [ID]],
+  runQuery: async (_, text, values) => [values.length > 0 ? ["1", ID, ID, "false", "0", "held"] : [ID]],
 };
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

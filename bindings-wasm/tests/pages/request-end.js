@@ -12,7 +12,7 @@ const OPTIONS = { ttl: 600_000, onError() {} };
 /** A database that admits token 1, and locks nothing. */
 const database = {
   runTransaction: (work) => work(),
-  runQuery: async (_, text, values) => [values.length > 0 ? ["1", "7", "7", "false", "0"] : ["7"]],
+  runQuery: async (_, text, values) => [values.length > 0 ? ["1", "7", "7", "false", "0", "held"] : ["7"]],
 };
 
 const manager = (store) => new LockManager(store, { ...OPTIONS, ...quiet });

@@ -2,17 +2,18 @@
 //!
 //! A fenced call runs the user's code (the *block*) in a transaction that has locked and checked
 //! the fences. A *claim* is the name of one fence with the holder's token for it. A *blocker* is
-//! another transaction that keeps a fence's row locked.
+//! another session that keeps a fence's row, its table or its name's advisory lock locked.
 
 use core::time::Duration;
 
 use tenure_core::{Fence, Token};
 
 use super::{
-    Answer, Blocker, Call, Claim, Error, Isolation, Opening, Progress, Server, Stage, Statement,
-    Step, TransactionId, WAIT_SLICE,
-    error::{Cause, cause},
-    statements,
+    Answer, Blocker, Call, Error, Isolation, Opening, Progress, Server, Stage, Statement, Step,
+    TransactionId, WAIT_SLICE,
+    advisory::Advisory,
+    error::{Cause, Obstacle, cause},
+    statements::{self, Raise},
 };
 
 /// One transaction of a fenced call.
@@ -21,6 +22,7 @@ pub struct Attempt {
     progress: Progress,
     /// How long each statement may wait for a fence's row or for the table.
     wait: Duration,
+    advisory: Advisory,
     /// Whether the call's time is up, so that this transaction only looks for the blocker.
     has_timed_out: bool,
     /// The statement that is in flight.
@@ -37,6 +39,7 @@ pub struct Attempt {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum State {
     FindTableBlocker,
+    FindAdvisoryBlocker,
     FindBlocker,
     SetIsolation,
     /// Reads SQLite's timeout for locks, to restore it later.
@@ -70,6 +73,7 @@ impl Attempt {
         let mut attempt = Self {
             progress,
             wait,
+            advisory: Advisory::of(call, progress, remaining),
             has_timed_out,
             state: State::LimitWait,
             commits_at_once: false,
@@ -140,10 +144,13 @@ impl Attempt {
         };
 
         match self.state {
-            State::FindTableBlocker => match statements::read_table_blocker(row) {
+            State::FindTableBlocker => match statements::read_lock_holder(row, Obstacle::Table) {
                 Some(blocker) => self.found_blocker(call, Some(blocker)),
                 None => self.find_blocker(call),
             },
+            State::FindAdvisoryBlocker => {
+                self.found_blocker(call, statements::read_lock_holder(row, Obstacle::AdvisoryLock))
+            }
             State::FindBlocker => self.found_blocker(call, statements::read_blocker(row)),
             State::SetIsolation => self.prepare_wait(call),
             State::ReadWait => self.limit_sqlite_wait(row),
@@ -186,6 +193,9 @@ impl Attempt {
 
     fn find_blocker<'a>(&mut self, call: &Call<'a>) -> Step<'a> {
         match call.claims.get(self.progress.blocked_at.unwrap_or(0)) {
+            Some(claim) if self.progress.advisory_setbacks > 0 => {
+                self.send(State::FindAdvisoryBlocker, statements::find_advisory_blocker(claim.name))
+            }
             Some(claim) => self.send(State::FindBlocker, statements::find_blocker(claim.name)),
             None => self.found_blocker(call, None),
         }
@@ -245,14 +255,14 @@ impl Attempt {
 
     /// Locks the row of the claim at `index`, or ends the check if there are no more.
     fn raise<'a>(&mut self, call: &Call<'a>, index: usize) -> Step<'a> {
-        let Some(&Claim { name, token }) = call.claims.get(index) else {
+        let Some(&claim) = call.claims.get(index) else {
             return self.restore_wait(call, Ok(()));
         };
 
         // With the lowest token, the statement returns what is installed, and installs nothing.
-        let token = if self.is_install() { token } else { Token::MIN };
-        let statement = (call.dialect.raise)(call, Claim { name, token }, self.wait);
-        self.send(State::Raise(index), statement)
+        let offered = if self.is_install() { claim.token } else { Token::MIN };
+        let raise = Raise { claim, offered, wait: self.wait, advisory: self.advisory };
+        self.send(State::Raise(index), (call.dialect.raise)(call, raise))
     }
 
     fn judge(&mut self, call: &Call<'_>, index: usize, row: &[&str]) -> Result<(), Setback> {
@@ -270,10 +280,15 @@ impl Attempt {
             return Err(Setback::Fail(Error::AlreadyOpen));
         }
 
-        if let Err(stale) = Fence::restored(raised.highest).admit(claim.token) {
+        // The advisory lock's holder may be waiting behind this call to install its own token.
+        let queued = self.progress.newest_token.filter(|_| raised.is_advisory_lock_busy);
+        let highest = queued.map_or(raised.highest, |queued| queued.max(raised.highest));
+        if let Err(stale) = Fence::restored(highest).admit(claim.token) {
             return Err(Setback::Fail(Error::Stale { claim: index, stale }));
         }
-        if raised.highest == claim.token {
+        if raised.is_advisory_lock_busy {
+            Err(self.blocked(index, Obstacle::AdvisoryLock))
+        } else if raised.highest == claim.token {
             Ok(())
         } else if self.progress.stage == Stage::Work {
             Err(Setback::Retry(Stage::Install.into()))
@@ -335,6 +350,7 @@ impl Attempt {
             (State::Raise(index), _) => self.restore_wait(call, Err(self.setback(index, cause))),
             (
                 State::FindTableBlocker
+                | State::FindAdvisoryBlocker
                 | State::FindBlocker
                 | State::SetIsolation
                 | State::ReadWait
@@ -347,13 +363,22 @@ impl Attempt {
     /// Interprets an error of a statement before the block.
     const fn setback(&self, index: usize, cause: Cause) -> Setback {
         match cause {
-            Cause::Contention => {
-                Setback::Retry(Progress { stage: self.progress.stage, blocked_at: Some(index) })
+            Cause::Contention if matches!(self.advisory, Advisory::Wait(_)) => {
+                self.blocked(index, Obstacle::AdvisoryLock)
             }
+            Cause::Contention => self.blocked(index, Obstacle::Row),
             Cause::InTransaction | Cause::Aborted => Setback::Fail(Error::AlreadyOpen),
             Cause::NoTable => Setback::Fail(Error::NotInitialised),
             Cause::NoSavepoint | Cause::Disconnected | Cause::Other => Setback::Fail(Error::Client),
         }
+    }
+
+    const fn blocked(&self, index: usize, obstacle: Obstacle) -> Setback {
+        let advisory_setbacks = match obstacle {
+            Obstacle::AdvisoryLock => self.progress.advisory_setbacks.saturating_add(1),
+            Obstacle::Row | Obstacle::Table => 0,
+        };
+        Setback::Retry(Progress { blocked_at: Some(index), advisory_setbacks, ..self.progress })
     }
 
     fn ended_early(&self) -> Error {

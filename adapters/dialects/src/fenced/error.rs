@@ -23,7 +23,7 @@ pub enum Error {
         /// Both tokens.
         stale: StaleToken,
     },
-    /// Another transaction kept a fence locked until the call's timeout.
+    /// Another session kept a fence, or the advisory lock of its name, locked until the call's timeout.
     Blocked {
         /// The index of the claim.
         claim: usize,
@@ -59,8 +59,15 @@ pub struct Blocker {
     /// `None` if the backend is only a guess.
     pub(super) transaction: Option<TransactionId>,
     pub(super) is_idle: bool,
-    /// Whether it locks the whole table, and not only a fence's row.
-    pub(super) locks_table: bool,
+    pub(super) obstacle: Obstacle,
+}
+
+/// What a [`Blocker`] has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    Row,
+    Table,
+    AdvisoryLock,
 }
 
 impl Error {
@@ -123,14 +130,21 @@ fn write_blocked(
     f.write_str("timed out waiting for the fence, which is blocked by ")?;
 
     match (server, blocker) {
-        (_, Some(Blocker { pid, locks_table: true, .. })) => {
+        (_, Some(Blocker { pid, obstacle: Obstacle::Table, .. })) => {
             return write!(
                 f,
                 "a lock on the table tenure_v1_fence, as of VACUUM FULL or a migration: let backend \
                  {pid} finish, or end it"
             );
         }
-        (_, Some(Blocker { pid, transaction, is_idle, .. })) => {
+        (_, Some(Blocker { pid, obstacle: Obstacle::AdvisoryLock, .. })) => {
+            return write!(
+                f,
+                "the advisory lock of its name, as of a transaction's lock: let backend {pid} \
+                 finish, or end it"
+            );
+        }
+        (_, Some(Blocker { pid, transaction, is_idle, obstacle: Obstacle::Row })) => {
             let doubt = if transaction.is_some() { "" } else { "probably " };
             let state = if is_idle { ", which is idle" } else { "" };
             write!(f, "another transaction, {doubt}that of backend {pid}{state}")?;

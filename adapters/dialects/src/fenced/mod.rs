@@ -7,7 +7,8 @@
 //! 1. [`Stage::Install`] raises the fences to the holder's tokens, and commits. From then on earlier
 //!    holders are rejected, even if the block rolls back (S18).
 //! 2. [`Stage::Work`] locks the fences' rows and compares their tokens, runs the block, verifies that
-//!    the transaction is still the one that holds those locks, and commits (S17).
+//!    the transaction is still the one that holds those locks, and commits (S17). On PostgreSQL it also
+//!    takes the advisory locks of their names, which excludes a transaction's lock.
 //!
 //! Only the transactions before the block are repeated, so a block never runs twice.
 //!
@@ -19,6 +20,7 @@
     reason = "the clients of the same release build and match these types"
 )]
 
+mod advisory;
 mod attempt;
 mod commit;
 mod error;
@@ -40,7 +42,7 @@ pub const DEFAULT_TIMEOUT_IN_TTLS: u32 = 2;
 /// The default timeout of a call with a received token, which has no TTL. It is two default TTLs.
 pub const DEFAULT_TIMEOUT_WITHOUT_LEASE: Duration = Duration::from_secs(60);
 
-/// The longest wait of one statement.
+/// The longest wait of one statement for a row or a table, and the first wait for an advisory lock.
 ///
 /// Between two waits the driver notices a lost lease, and the connection can serve a renewal. A short
 /// wait also stays within the client's own limits, such as Prisma's 5 s for a transaction.
@@ -120,11 +122,16 @@ pub struct Progress {
     pub stage: Stage,
     /// The index of the claim at which the last transaction was blocked.
     pub blocked_at: Option<usize>,
+    /// How many transactions in a row have not got an advisory lock.
+    pub advisory_setbacks: u32,
+    /// The highest received token among the calls that queue with this one in its process. The driver
+    /// sets it before each transaction.
+    pub newest_token: Option<Token>,
 }
 
 impl From<Stage> for Progress {
     fn from(stage: Stage) -> Self {
-        Self { stage, blocked_at: None }
+        Self { stage, blocked_at: None, advisory_setbacks: 0, newest_token: None }
     }
 }
 

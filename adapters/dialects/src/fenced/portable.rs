@@ -82,7 +82,10 @@ impl PortableAttempt {
     pub fn needs_row(&self) -> bool {
         match self.attempt.state {
             _ if self.extra.is_some() => true,
-            State::FindTableBlocker | State::FindBlocker | State::ReadWait => true,
+            State::FindTableBlocker
+            | State::FindAdvisoryBlocker
+            | State::FindBlocker
+            | State::ReadWait => true,
             State::Raise(_) => self.server != Server::Mysql,
             State::Verify => self.server == Server::Postgres,
             State::SetIsolation

@@ -4,14 +4,16 @@ use core::{fmt, time::Duration};
 
 use tenure_core::Token;
 
-use super::{Blocker, Call, Claim, Isolation, Server, TransactionId};
+use super::{
+    Blocker, Call, Claim, Isolation, Server, TransactionId, advisory::Advisory, error::Obstacle,
+};
 use crate::{
     postgres::on_primary,
     record::{Id, sqlite},
     sql::Key,
 };
 
-const MAX_VALUES: usize = 5;
+const MAX_VALUES: usize = 8;
 
 /// The highest value of a timeout setting.
 const MAX_MILLIS: u64 = i32::MAX as u64;
@@ -66,6 +68,8 @@ pub enum Value<'a> {
     Name(&'a [u8]),
     /// The key of the fence with this name, in hexadecimal.
     Key(&'a [u8]),
+    /// The number of PostgreSQL's advisory lock with this name, in decimal.
+    AdvisoryKey(&'a [u8]),
     /// The ID of SQLite's record for the fence with this name.
     Record(&'a [u8]),
 }
@@ -76,9 +80,21 @@ impl fmt::Display for Value<'_> {
             Self::Number(number) => write!(f, "{number}"),
             Self::Name(name) => name.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
             Self::Key(name) => write!(f, "{}", Key::of(name)),
+            Self::AdvisoryKey(name) => write!(f, "{}", Key::of(name).number()),
             Self::Record(name) => write!(f, "{}", Id::of_fence(name)),
         }
     }
+}
+
+/// What [`Dialect::raise`] is to do for one fence.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Raise<'a> {
+    pub(super) claim: Claim<'a>,
+    /// The token to which the fence is raised.
+    pub(super) offered: Token,
+    /// How long to wait for the fence's row.
+    pub(super) wait: Duration,
+    pub(super) advisory: Advisory,
 }
 
 /// What [`Dialect::raise`] returns. Only PostgreSQL reports more than the token.
@@ -90,11 +106,14 @@ pub(super) struct Raised {
     pub(super) had_written: bool,
     /// Whether the statement ran in another transaction than [`limit_postgres_wait`] before it.
     pub(super) is_autocommit: bool,
+    /// Whether another session has the advisory lock that the transaction needs.
+    pub(super) is_advisory_lock_busy: bool,
 }
 
 /// Saves the application's `lock_timeout`, and limits the transaction's waits until a fence's
 /// statement restores it. That statement cannot limit its own wait for the table, which the server
-/// locks before it runs any part of it.
+/// locks before it runs any part of it. This one also notes the time, from which the waits for all
+/// advisory locks are counted.
 ///
 /// It has no placeholder, which would cost postgres.js a round trip.
 pub(super) fn limit_postgres_wait(wait: Duration) -> Statement<'static> {
@@ -149,8 +168,8 @@ pub(super) const fn set_isolation(level: Isolation) -> Statement<'static> {
 #[derive(Clone, Copy, Debug)]
 pub struct Dialect {
     pub(super) server: Server,
-    /// Locks a fence's row, raises it to the claim's token, and returns the highest token.
-    pub(super) raise: for<'a> fn(&Call<'_>, Claim<'a>, Duration) -> Statement<'a>,
+    /// Locks a fence's row, raises it to the offered token, and returns the highest token.
+    pub(super) raise: for<'a> fn(&Call<'_>, Raise<'a>) -> Statement<'a>,
 }
 
 impl Server {
@@ -169,7 +188,15 @@ impl Server {
 /// Builds the statement that raises a fence. It is an upsert even when the row exists, because an
 /// `UPDATE` might scan the table, and serializable transactions under different locks would then
 /// conflict.
-fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> Statement<'a> {
+///
+/// It tries the advisory lock only if the fence has the `claimed` token, which is never 0. It does
+/// without that lock if the holder's `own_session` has it, which is one that has
+/// [published](crate::postgres::advisory) that token.
+fn raise_in_postgres<'a>(call: &Call<'_>, raise: Raise<'a>) -> Statement<'a> {
+    let Raise { claim, offered, wait, advisory } = raise;
+    let claimed = if matches!(advisory, Advisory::Skip) { 0 } else { claim.token.get() };
+    let slice = if let Advisory::Wait(slice) = advisory { millis(slice) } else { 0 };
+
     // In a test's savepoint, the idle timeout would stay set for the rest of the test.
     let idle_timeout = if call.is_in_test_transaction { None } else { call.idle_timeout };
     let values = [
@@ -177,20 +204,23 @@ fn raise_in_postgres<'a>(call: &Call<'_>, claim: Claim<'a>, wait: Duration) -> S
         Value::Number(idle_timeout.map_or(0, millis)),
         Value::Key(claim.name),
         Value::Name(claim.name),
-        Value::Number(claim.token.get()),
+        Value::Number(offered.get()),
+        Value::Number(claimed),
+        Value::AdvisoryKey(claim.name),
+        Value::Number(slice),
     ];
     Statement::new(include_str!("postgres_raise.sql"), &values)
 }
 
 /// Writes the row twice, for the reason that [`crate::mysql::fence`] gives.
-fn raise_in_mysql<'a>(_: &Call<'_>, claim: Claim<'a>, _: Duration) -> Statement<'a> {
+fn raise_in_mysql<'a>(_: &Call<'_>, Raise { claim, offered, .. }: Raise<'a>) -> Statement<'a> {
     let key = Value::Key(claim.name);
-    let values = [key, key, Value::Name(claim.name), Value::Number(claim.token.get())];
+    let values = [key, key, Value::Name(claim.name), Value::Number(offered.get())];
     Statement::new(include_str!("mysql_raise.sql"), &values)
 }
 
-fn raise_in_sqlite<'a>(_: &Call<'_>, claim: Claim<'a>, _: Duration) -> Statement<'a> {
-    Statement::new(sqlite::ADMIT, &[Value::Record(claim.name), Value::Number(claim.token.get())])
+fn raise_in_sqlite<'a>(_: &Call<'_>, Raise { claim, offered, .. }: Raise<'a>) -> Statement<'a> {
+    Statement::new(sqlite::ADMIT, &[Value::Record(claim.name), Value::Number(offered.get())])
 }
 
 pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {
@@ -202,16 +232,18 @@ pub(super) fn read_raised(server: Server, row: &[&str]) -> Option<Raised> {
             is_in_savepoint: false,
             had_written: false,
             is_autocommit: false,
+            is_advisory_lock_busy: false,
         });
     }
 
-    let [_, transaction, row_writer, had_written, restored] = row else { return None };
+    let [_, transaction, row_writer, had_written, restored, advisory] = row else { return None };
     Some(Raised {
         highest,
         transaction: transaction.parse().ok()?,
         is_in_savepoint: row_writer != transaction,
         had_written: *had_written == "true",
         is_autocommit: restored.is_empty(),
+        is_advisory_lock_busy: *advisory == "busy",
     })
 }
 
@@ -239,9 +271,15 @@ pub(super) const fn verify(server: Server) -> Statement<'static> {
 pub(super) const FIND_TABLE_BLOCKER: Statement<'_> =
     Statement::plain(include_str!("postgres_table_blocker.sql"));
 
-pub(super) fn read_table_blocker(row: &[&str]) -> Option<Blocker> {
+/// Returns a backend that holds the advisory lock of `name`.
+pub(super) fn find_advisory_blocker(name: &[u8]) -> Statement<'_> {
+    Statement::new(include_str!("postgres_advisory_blocker.sql"), &[Value::AdvisoryKey(name)])
+}
+
+/// Reads the row of [`FIND_TABLE_BLOCKER`] or [`find_advisory_blocker`].
+pub(super) fn read_lock_holder(row: &[&str], obstacle: Obstacle) -> Option<Blocker> {
     let pid = row.first()?.parse().ok()?;
-    Some(Blocker { pid, transaction: None, is_idle: false, locks_table: true })
+    Some(Blocker { pid, transaction: None, is_idle: false, obstacle })
 }
 
 /// Returns the backend that has changed a fence's row.
@@ -258,7 +296,7 @@ pub(super) fn read_blocker(row: &[&str]) -> Option<Blocker> {
         pid: pid.parse().ok()?,
         transaction: transaction.parse().ok(),
         is_idle: state.starts_with("idle"),
-        locks_table: false,
+        obstacle: Obstacle::Row,
     })
 }
 

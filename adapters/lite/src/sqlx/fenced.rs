@@ -12,7 +12,8 @@ use core::{pin::pin, time::Duration};
 use sqlx::{AssertSqlSafe, PgConnection, PgPool, PgTransaction, Row as _};
 use tenure_core::Token;
 use tenure_dialects::fenced::{
-    self as dialect, Answer, Attempt, Call, Claim, Server, Stage, Statement, Step, TransactionId,
+    self as dialect, Answer, Attempt, Call, Claim, Progress, Server, Stage, Statement, Step,
+    TransactionId,
 };
 use tenure_store::LockName;
 use tenure_support::{
@@ -44,9 +45,12 @@ pub async fn fenced<T, E: From<FencedError>>(
 ) -> Result<T, E> {
     LockName::new(name).map_err(|error| FencedError::Refused(error.to_string()))?;
 
+    let queue = FencedQueue::of_name(name.as_bytes());
+    queue.note_token(token);
+
     let holder = Holder {
         claim: Claim { name: name.as_bytes(), token },
-        queue: FencedQueue::of_name(name.as_bytes()),
+        queue,
         timeout: dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE,
         has_ended: || false,
     };
@@ -156,8 +160,9 @@ impl<F: Fn() -> bool> Holder<'_, F> {
         stage: Stage,
         place: &Place,
     ) -> Result<(Open, TransactionId), FencedError> {
-        let mut progress = stage.into();
+        let mut progress = Progress::from(stage);
         loop {
+            progress.newest_token = place.newest_token();
             let (attempt, step) = Attempt::start(call, progress, place.remaining());
             let mut open = Open { transaction: pool.begin().await?, attempt };
             let step = open.exchange(call, step).await?;

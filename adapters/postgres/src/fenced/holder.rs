@@ -59,7 +59,11 @@ impl<'a> Holder<'a> {
     pub(super) fn queue(self) -> FencedQueue {
         match self {
             Self::Lease(lease) => lease.queue(),
-            Self::Remote(claim) => FencedQueue::of_name(claim.name),
+            Self::Remote(claim) => {
+                let queue = FencedQueue::of_name(claim.name);
+                queue.note_token(claim.token);
+                queue
+            }
         }
     }
 

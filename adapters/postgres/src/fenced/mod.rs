@@ -149,6 +149,7 @@ impl<'a> Fenced<'a> {
         let mut progress = self.first_stage(&call);
         loop {
             self.holder.check()?;
+            progress.newest_token = place.newest_token();
             let (mut attempt, step) = Attempt::start(&call, progress, place.remaining());
             let mut transaction = begin(client, self.isolation, &call).await?;
 

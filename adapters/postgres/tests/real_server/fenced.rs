@@ -22,13 +22,13 @@ use crate::{
     database::{self, Database},
 };
 
-const SHORT: Duration = Duration::from_millis(200);
+pub(crate) const SHORT: Duration = Duration::from_millis(200);
 /// Selects the highest token of the resource `orders`.
 const FENCE: &str = "SELECT token FROM tenure_v1_fence WHERE name = 'orders'";
-const TOTAL: &str = "SELECT total FROM orders";
+pub(crate) const TOTAL: &str = "SELECT total FROM orders";
 
 /// A fake lease, whose token, TTL and loss a test chooses.
-struct Lease {
+pub(crate) struct Lease {
     claims: Vec<Claim<'static>>,
     ttl: Duration,
     queue: FencedQueue,
@@ -37,19 +37,19 @@ struct Lease {
 
 impl Lease {
     /// Returns a lease on `orders` with the token `number`.
-    fn new(number: u64) -> Self {
+    pub(crate) fn new(number: u64) -> Self {
         Self::of(&["orders"], number)
     }
 
     /// Returns a lease on all of `names`, each with the token `number`.
-    fn of(names: &[&'static str], number: u64) -> Self {
+    pub(crate) fn of(names: &[&'static str], number: u64) -> Self {
         let claim = |name: &&'static str| Claim { name: name.as_bytes(), token: token(number) };
         let claims = names.iter().map(claim).collect();
         let ttl = Duration::from_secs(60);
         Self { claims, ttl, queue: FencedQueue::default(), loss: OnceLock::new() }
     }
 
-    fn fenced(&self) -> Fenced<'_> {
+    pub(crate) fn fenced(&self) -> Fenced<'_> {
         Fenced::new(self)
     }
 }
@@ -73,7 +73,7 @@ impl FencedLease for Lease {
 }
 
 /// Creates a database whose table `orders` holds a total of 0, and connects to it.
-async fn orders() -> (Database, Client) {
+pub(crate) async fn orders() -> (Database, Client) {
     let database = Database::new().await;
     database.run("CREATE TABLE orders AS SELECT 0::bigint AS total").await;
     let client = database.client().await;
@@ -81,13 +81,13 @@ async fn orders() -> (Database, Client) {
 }
 
 /// Reads and then writes, so that only the fence prevents a lost update.
-async fn increment(transaction: &mut Transaction<'_>) -> Result<(), FencedError> {
+pub(crate) async fn increment(transaction: &mut Transaction<'_>) -> Result<(), FencedError> {
     let total: i64 = transaction.query_typed_one(TOTAL, &[]).await?.get(0);
     Ok(transaction.batch_execute(&format!("UPDATE orders SET total = {}", total + 1)).await?)
 }
 
 /// Panics. It is the block of a transaction that must be rejected before its block runs.
-async fn never(_: &mut Transaction<'_>) -> Result<(), FencedError> {
+pub(crate) async fn never(_: &mut Transaction<'_>) -> Result<(), FencedError> {
     panic!("the block has run")
 }
 

@@ -13,6 +13,7 @@ mod database;
 mod errors;
 mod fence;
 mod fenced;
+mod fenced_advisory;
 mod leaders;
 mod lease;
 mod locked_tables;

@@ -42,6 +42,7 @@ impl Holder {
 
     pub(super) fn of_token(name: LockName, token: Token) -> Self {
         let queue = FencedQueue::of_name(name.as_bytes());
+        queue.note_token(token);
         Self { fences: vec![Fence { name, token }], queue, lease: None, owns_lease: false }
     }
 

@@ -138,6 +138,7 @@ impl Transactions {
         self.holder.check()?;
 
         let claims = self.holder.claims();
+        let progress = Progress { newest_token: self.place.newest_token(), ..progress };
         let (attempt, step) =
             PortableAttempt::start(&self.call(&claims), progress, self.place.remaining());
         let first = match self.own(step, &attempt) {

@@ -154,7 +154,7 @@ class Call:
         transaction: AsyncExitStack,
     ) -> tuple[bool, object]:
         """Begin a transaction, and return whether it is the block's, and what the block gets."""
-        step = _Step(*steps.start(place.remaining()))
+        step = _Step(*steps.start(place))
         if step.action == "fail":
             raise self._failure(step, None)
 

@@ -47,7 +47,9 @@ def received_token(name: bytes, token: int) -> Holder:
     def queue_for(address: Address) -> _native.FencedQueue:
         # The calls of a parent never end in its forked child.
         key = repr((os.getpid(), name, address))
-        return _queues.setdefault(key, _native.FencedQueue.of_name(key))
+        queue = _queues.setdefault(key, _native.FencedQueue.of_name(key))
+        queue.note_token(token)
+        return queue
 
     timeout = _native.FencedCall.DEFAULT_TIMEOUT_WITHOUT_LEASE
     return Holder([(name, token)], timeout, lambda: None, queue_for, None)

@@ -60,7 +60,6 @@ class ObservedCall(Observer):
         self._turn: _native.FencedTurn | None = None
         self._is_installing = True
         self._is_in_block = False
-        self._has_statement_failed = False
 
     @property
     def task(self) -> str:
@@ -86,9 +85,6 @@ class ObservedCall(Observer):
         previous = being_sent.set(self._describe(statement))
         try:
             yield
-        except Exception:
-            self._has_statement_failed = True
-            raise
         finally:
             being_sent.reset(previous)
 
@@ -101,11 +97,10 @@ class ObservedCall(Observer):
             self._is_in_block = True
         elif action == "commit":
             self._expect_commit("commits")
-        elif action == "roll_back_and_continue" and not self._has_statement_failed:
-            self._is_installing = True  # The check has not found the token.
+        elif action == "roll_back_and_continue":
+            self._is_installing = values[0] == "install"
         elif action == "fail" and values[0] == "stale":
             self.side.native.report_step("is rejected")
-        self._has_statement_failed = False
 
     def committed(self) -> None:
         if self.commit_step is not None:

@@ -239,3 +239,30 @@ async fn a_received_token_is_fenced_like_its_lease() {
     assert!(stale.to_string().contains("two lock stores share this fence"), "{stale}");
     assert_eq!(counter(&pool).await, 10);
 }
+
+#[tokio::test]
+async fn it_waits_for_the_advisory_lock_of_its_name_and_gives_way_to_a_newer_token() {
+    const LOCK: &str = "SELECT pg_advisory_xact_lock(CAST(CAST(
+        'x' || left(encode(sha256('queued'), 'hex'), 16) AS bit(64)) AS bigint))";
+    const WAITERS: &str = "SELECT count(*) FROM pg_locks WHERE NOT granted";
+
+    let (server, pool) = start_with_counter(2).await;
+    let [old, new] = [33, 34].map(|number| Token::new(number).unwrap());
+    let mut holder = pool.begin().await.unwrap();
+    raw_sql(LOCK).execute(&mut *holder).await.unwrap();
+    let has_waiter = || psql(&server, &[WAITERS]).unwrap().trim() != "0";
+
+    let late = async {
+        let outcome = fenced("queued", old, &pool, increment).await;
+        assert!(matches!(outcome, Err(FencedError::Stale(_))), "{outcome:?}");
+
+        eventually(has_waiter).await;
+        increment(&mut holder).await.unwrap();
+        holder.commit().await.unwrap();
+    };
+    let current = async {
+        eventually(has_waiter).await;
+        fenced("queued", new, &pool, increment).await
+    };
+    assert_eq!(join!(late, current).1.unwrap(), 2);
+}
