@@ -46,6 +46,8 @@ class Block:
         self.slot = _native.Slot()
         # The `__exit__` that belongs to it.
         self.exit: Callable[[], object] = lambda: None
+        # Where the exit must put the statement's guard, if the lease outlasts the block.
+        self.guards: list[object] | None = None
 
     @property
     def is_loose(self) -> bool:
@@ -140,7 +142,11 @@ def _exit(block: Block) -> Callable[..., object]:
         error: Optional[BaseException],
         traceback: Optional[TracebackType],
     ) -> None:
-        self._exit(block, kind, error)
+        try:
+            self._exit(block, kind, error)
+        finally:
+            if block.guards is not None:
+                block.guards.append(getattr(block.exit(), "guard", None))
 
     return __exit__
 
@@ -156,7 +162,9 @@ def _async_exit(block: Block, guard: _native.SlotGuard | None) -> Callable[..., 
         try:
             await self._exit_async(block, kind, error)
         finally:
-            if guard is not None:
+            if block.guards is not None:
+                block.guards.append(guard)
+            elif guard is not None:
                 block.slot.close()
 
     return __aexit__

@@ -29,6 +29,7 @@ class Connection:
         self.address = address
         self._is_lazy = native is None
         self._closed = False
+        self._has_sessions: bool | None = None
         # It resolves relative paths now, because the working directory may change.
         self._template = _native.Connector(address)
         # By process ID, because a child cannot complete its parent's attempt.
@@ -73,6 +74,16 @@ class Connection:
     def identity(self) -> object:
         """A value that is equal for two connections only if they have the same locks."""
         return (self.stand_in() or self).address, self.get().scope
+
+    @property
+    def has_sessions(self) -> bool:
+        """Whether the store's locks last as long as a connection."""
+        if stand_in := self.stand_in():
+            return stand_in.has_sessions
+        if self._has_sessions is None:
+            (_, tenancy, *_), _ = self.get().guarantees()
+            self._has_sessions = tenancy == "session"
+        return self._has_sessions
 
     def _connector(self) -> _native.Connector:
         connector = self._connectors.setdefault(os.getpid(), copy.copy(self._template))

@@ -37,7 +37,9 @@ class Election:
         """Return a lock whose holder is the leader and publishes `value`."""
         election, encoded = self._native, encode("value", value)
         claim = Claim((self._name,))
-        target = Target(election.connection, claim, lambda _: election.get().candidate(encoded))
+        target = Target(
+            election.connection, claim, lambda _: election.get().candidate(encoded), value=encoded
+        )
         return Lock(target, self._settings, Leadership)
 
     def leader(self) -> Optional[Leader]:

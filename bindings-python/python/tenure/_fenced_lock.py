@@ -137,7 +137,7 @@ class FencedLockBlock(BlockManager):
                 return
             failure = await self._try_release(lease)
         finally:
-            lease._native.release()  # The release may have been interrupted before it began.
+            lease._begin_release()  # The release may have been interrupted before it began.
             forget(lease._places)
 
         if error is not None:

@@ -15,15 +15,16 @@ from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
 from ._blocks import Block, BlockManager
 from ._cancelling import Canceller
-from ._errors import LeaseLost, lease_lost
+from ._errors import LeaseLost, Unsupported, lease_lost
 from ._fenced import FencedBlock, Holder, LeaseState, Transaction
 from ._frames import Place, current_task, iterated_generator
+from ._keeping import Use
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
 from ._threads import start_thread
 from ._ticket import Ticket
 from ._time import utc
-from ._waiting import run, run_async, wait, wait_async, watch
+from ._waiting import run, run_async, wait, wait_async, wait_unless, wait_unless_async, watch
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -52,7 +53,11 @@ class BaseLease(BlockManager):
         self._loss: tuple[str, str] | None = None
         # The store's identity, and what the lock asked for.
         self._origin: tuple[object, Claim] = None, Claim(())
-        self._has_block = False
+        # It is `None` once the lease has ended.
+        self._use: Use | None = None
+        # Whether it ended inside a transaction, which releases it.
+        self._is_kept = False
+        self._block: Block | None = None
         self._places: list[Place] = []
         self._canceller: Canceller | None = None
 
@@ -69,7 +74,7 @@ class BaseLease(BlockManager):
     @property
     def should_stop(self) -> bool:
         """Whether the grace period has begun, or the lease has ended."""
-        return self._native.should_stop() or self._released
+        return self._is_kept or self._native.should_stop() or self._released
 
     @property
     def remaining(self) -> Optional[float]:
@@ -104,11 +109,17 @@ class BaseLease(BlockManager):
 
     def wait_stopping(self, timeout: Optional[Duration] = None) -> bool:
         """Wait until `should_stop`, and return it. Use this as the sleep of a loop."""
-        return wait(self._native.stopping(), seconds("timeout", timeout))
+        limit = seconds("timeout", timeout)
+        if self._can_be_kept:
+            return wait_unless(self._native.stopping(), limit, lambda: self._is_kept)
+        return wait(self._native.stopping(), limit)
 
     async def wait_stopping_async(self, timeout: Optional[Duration] = None) -> bool:
         """Like `wait_stopping`, for asyncio."""
-        return await wait_async(self._native.stopping(), seconds("timeout", timeout))
+        limit = seconds("timeout", timeout)
+        if self._can_be_kept:
+            return await wait_unless_async(self._native.stopping(), limit, lambda: self._is_kept)
+        return await wait_async(self._native.stopping(), limit)
 
     def fenced(
         self,
@@ -158,7 +169,11 @@ class BaseLease(BlockManager):
         The result is false after a loss, also if only the store knew of it. This waits for at most
         the lock's `attempt_timeout`, and not at all after a known loss. The release then goes on in
         the background. A second call does nothing.
+
+        If a transaction of Django keeps the lease, the result is whether the lease is still valid.
         """
+        if self._leave_to_transactions():
+            return True
         release = self._begin_release()
         answered = release is not None and wait(release, self._native.attempt_timeout)
         flush_events(_FLUSH_TIMEOUT)
@@ -166,6 +181,8 @@ class BaseLease(BlockManager):
 
     async def release_async(self) -> bool:
         """Like `release`, for asyncio. The release goes on if the task is cancelled."""
+        if self._leave_to_transactions():
+            return True
         release = self._begin_release()
         answered = release is not None and await wait_async(release, self._native.attempt_timeout)
         flush_events(0)
@@ -196,7 +213,12 @@ class BaseLease(BlockManager):
 
     @property
     def _released(self) -> bool:
-        return self._native.released
+        return self._is_kept or self._native.released
+
+    @property
+    def _can_be_kept(self) -> bool:
+        use = self._use
+        return self._is_kept or (use is not None and use.can_be_kept())
 
     def _claims(self) -> list[tuple[bytes, int]]:
         """Return the name and the token of each fence for writes, sorted by name."""
@@ -209,8 +231,10 @@ class BaseLease(BlockManager):
         return state.holder(claims, self._native.ttl, self.check)
 
     def _enter(self, block: Block, frame: FrameType | None, *, cancels: bool = False) -> Self:
-        if self._has_block and not self._released:
+        if self._block is not None and not self._released:
             raise RuntimeError("the lease already belongs to a block, which will release it")
+        if self._is_kept:  # The block's slot would release it.
+            self.check()
         try:
             block.slot.fill(self._native)
             self.check()
@@ -225,9 +249,9 @@ class BaseLease(BlockManager):
 
     def _open(self, block: Block, frame: FrameType | None, *, cancels: bool) -> None:
         """Make this the lease of `block`, which `frame` is entering."""
-        self._has_block = True
+        self._block = block
         if block.is_statement and frame is not None:
-            self._places = note_block(*self._origin, self._native, frame)
+            self._places = note_block(*self._origin, self._native, lambda: self._released, frame)
         if cancels and (task := current_task()):
             self._canceller = Canceller(task, self._native, iterated_generator(frame))
 
@@ -242,7 +266,7 @@ class BaseLease(BlockManager):
             self.release()
             self._report_loss(error)
         finally:
-            self._native.release()  # A signal handler may have raised before the release.
+            self._begin_release()  # A signal handler may have raised before the release.
             forget(self._places)
 
     async def _exit_async(
@@ -262,22 +286,30 @@ class BaseLease(BlockManager):
             ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
             self._report_loss(None if ours else error)
         finally:
-            self._native.release()
+            self._begin_release()
             forget(self._places)
 
     @contextlib.contextmanager
     def _detaching(self) -> Iterator[Operation[str]]:
         self.check()
+        if self._use is not None and self._use.is_kept:
+            raise Unsupported(
+                f"lock {self.name!r}: this transaction keeps the lease for an earlier block, so it "
+                "cannot be detached: acquire and detach it after the commit, as in on_commit"
+            )
+
         try:
             with self._explaining_loss():
                 yield self._native.detach()
         finally:
-            if self._released:
+            if self._native.released:
                 self._native.release()  # It sends nothing, and lets go of the connection.
 
     @contextlib.contextmanager
     def _explaining_loss(self) -> Iterator[None]:
         """Replace the native module's `LeaseLost`, which has no reason and no figures."""
+        if self._is_kept:  # The native module would still accept the call.
+            self.check()
         try:
             yield
         except LeaseLost as error:
@@ -305,6 +337,8 @@ class BaseLease(BlockManager):
 
     def _begin_release(self) -> _Release | None:
         """End the lease at once, and return what to wait for, if anything."""
+        if self._leave_to_transactions():
+            return None
         release = self._end(self._native.release)
         return release if self._loss is None else None
 
@@ -312,8 +346,26 @@ class BaseLease(BlockManager):
         """Return the result of `begin`, which ends the lease, unless it is already released."""
         if self._released:
             return None
+        use, self._use = self._use, None
         self._loss = self._native.loss()
+        if self._loss is not None and use is not None and use.can_be_kept():
+            use.forbid_commits(self._error(self._loss))
         return begin()
+
+    def _leave_to_transactions(self, *, is_success: bool = False) -> bool:
+        """End a valid lease without a release if a transaction relies on it, and say so."""
+        use = self._use
+        if use is None or not use.can_be_kept() or not self.held:
+            return False
+
+        kept = use.keep(self._native, self._error, is_success=is_success)
+        if kept is None:
+            return False
+        self._is_kept = True
+        self._use = None
+        if self._block is not None:
+            self._block.guards = kept.guards
+        return True
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
         reason, message = loss
@@ -348,6 +400,9 @@ class JobLease(BaseLease):
 
         A record that fails is retried for the longer of 30 s and one TTL, and its error is then
         raised. If the wait is interrupted, that goes on in the background, with the lock held.
+
+        If a transaction of Django keeps the lease, the record follows its commit, and a failure of
+        the record is only logged.
         """
         try:
             if record := self._begin_record():
@@ -375,12 +430,22 @@ class JobLease(BaseLease):
 
     def _begin_record(self) -> _Release | None:
         """Begin the record and the release that follows it, if there is a success to record."""
-        if self._records_success and not self._released and not self._native.end_job():
-            return self._end(self._native.finish)
-        self.check()
-        if self._records_success:
+        if not self._records_success or self._released:
+            self.check()
+            return None
+
+        # `should_stop` also resumes the job of a reused lease, whose earlier run has ended.
+        if self._native.should_stop() or self._native.end_job():
+            self.check()
             self._warn_unrecorded("the job was told to stop")
-        return None
+            return None
+        if self._use is not None and self._use.is_rolled_back():
+            self._warn_unrecorded("the connection of its transaction was closed")
+            return None
+
+        if self._leave_to_transactions(is_success=True):
+            return None
+        return self._end(self._native.finish)
 
     def _finish_record(self, record: _Release) -> None:
         self._finish_release(record)

@@ -22,9 +22,11 @@ from ._fenced import Transaction
 from ._fenced_lock import FencedLockBlock
 from ._frames import current_owner, current_task
 from ._holds import Holds
+from ._keeping import Use, Wanted
 from ._lease import BaseLease, JobLease, Lease, ReadLease
 from ._naming import Naming
 from ._nesting import Claim, refuse_deadlock
+from ._period import Schedule
 from ._process import prepare, request, request_async
 from ._reports import lock_status
 from ._waiting import run, run_async
@@ -45,11 +47,19 @@ class Target(Derived[_native.Lock]):
         claim: Claim,
         build: Callable[[_native.Store], _native.Lock],
         *,
-        has_period: bool = False,
+        schedule: Schedule | None = None,
+        value: bytes | None = None,
     ) -> None:
         super().__init__(connection, build)
         self.claim = claim
-        self.has_period = has_period
+        self.schedule = schedule
+        self._value_to_publish = value
+
+    def new_use(self) -> Use:
+        """Return the state of one acquire. The store must be connected."""
+        store = self.connection.identity
+        has_sessions = self.connection.has_sessions
+        return Use(Wanted(store, has_sessions, self.claim, self.schedule, self._value_to_publish))
 
     def stored_names(self) -> tuple[bytes, ...]:
         """Return the names that a holder occupies."""
@@ -70,6 +80,10 @@ class Lock(BlockManager, Generic[L]):
     permits up to the limit. `acquire` makes no such check, and leases that only it or an
     `ExitStack` holds are not seen. If something else ends the wait, such as another thread's
     release or `asyncio.timeout`, give the inner lock a `timeout`.
+
+    An exclusive lease that ends inside a transaction of Django is kept until the transaction ends,
+    if a statement ran under it. The same lock reuses it there, and other requests that it excludes
+    raise `Busy` at once.
 
     A block releases its own lease, in any thread and order. If a helper calls `__enter__` and
     `__exit__` itself, as in a thread pool, give it a lease or a lock that no other block uses.
@@ -131,14 +145,16 @@ class Lock(BlockManager, Generic[L]):
         wait. `blocking=True` keeps the lock's own `timeout`, and `timeout=math.inf` lifts it.
         """
         limit = self._settings.wait_limit(blocking, timeout)
-        return self._hold(run(_begin(self._target.get(), limit)))
+        use, acquire = self._begin(self._target.get(), limit)
+        return self._hold(run(acquire), use)
 
     async def acquire_async(
         self, blocking: Optional[bool] = None, timeout: Optional[Duration] = None
     ) -> L:
         """Like `acquire`, for asyncio. A loss cancels no task, except in `async with lease:`."""
         limit = self._settings.wait_limit(blocking, timeout)
-        return self._hold(await run_async(_begin(await self._target.get_async(), limit)))
+        use, acquire = self._begin(await self._target.get_async(), limit)
+        return self._hold(await run_async(acquire), use)
 
     def try_acquire(self, timeout: Duration = 0) -> Optional[L]:
         """Like `acquire`, but return `None` if the lock is held."""
@@ -195,7 +211,7 @@ class Lock(BlockManager, Generic[L]):
         A loss during the block neither cancels it nor rolls it back, because its transaction keeps
         the successor out. `at_most` cancels an asynchronous block, but never its commit.
         """
-        if self._target.has_period:
+        if self._target.schedule is not None:
             raise InvalidArgument(
                 f"lock {self.name!r}: a period's record could fail after the commit, so its lock "
                 "has no `fenced`: use `with lock as lease, lease.fenced(...)`"
@@ -261,21 +277,21 @@ class Lock(BlockManager, Generic[L]):
         return lock
 
     def _enter(self, block: Block, frame: FrameType | None) -> L:
-        acquire = self._begin_block(self._target.get(), frame, None)
+        use, acquire = self._begin_block(self._target.get(), frame, None)
         try:
-            return self._hold(block.slot.fill(run(acquire)), block, frame)
+            return self._hold(block.slot.fill(run(acquire)), use, block, frame)
         finally:
             acquire.cancel()  # A signal handler can raise before `run` has begun.
 
     async def _enter_async(
         self, block: Block, frame: FrameType | None, *, cancels: bool = True
     ) -> L:
-        acquire = self._begin_block(await self._target.get_async(), frame, current_task())
+        use, acquire = self._begin_block(await self._target.get_async(), frame, current_task())
         try:
             native = block.slot.fill(await run_async(acquire))
         finally:
             acquire.cancel()
-        return self._hold(native, block, frame, cancels=cancels)
+        return self._hold(native, use, block, frame, cancels=cancels)
 
     def _exit(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
@@ -291,14 +307,22 @@ class Lock(BlockManager, Generic[L]):
 
     def _begin_block(
         self, native: _native.Lock, frame: FrameType | None, task: asyncio.Task[Any] | None
-    ) -> Operation[_native.Lease]:
+    ) -> tuple[Use, Operation[_native.Lease]]:
         if self._settings.timeout in (None, math.inf):
             refuse_deadlock(self._target.connection.identity, self._target.claim, frame, task)
-        return _begin(native, self._settings.timeout)
+        return self._begin(native, self._settings.timeout)
+
+    def _begin(
+        self, native: _native.Lock, timeout: float | None
+    ) -> tuple[Use, Operation[_native.Lease]]:
+        prepare()
+        use = self._target.new_use()
+        return use, use.request(native, timeout)
 
     def _hold(
         self,
         native: _native.Lease,
+        use: Use,
         block: Block | None = None,
         frame: FrameType | None = None,
         *,
@@ -308,6 +332,7 @@ class Lock(BlockManager, Generic[L]):
         try:
             lease, settings, target = self._kind(native), self._settings, self._target
             lease._origin = target.connection.identity, target.claim
+            lease._use = use
             if target.get().records_success and isinstance(lease, JobLease):
                 lease._records_success = True
             if settings.on_lost is not None:
@@ -331,8 +356,3 @@ class RwLock(NamedTuple):
 
     read: Lock[ReadLease]
     write: Lock[Lease]
-
-
-def _begin(lock: _native.Lock, timeout: float | None) -> Operation[_native.Lease]:
-    prepare()
-    return lock.acquire(timeout)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from types import FrameType
 from typing import Any, NamedTuple, Optional
 
@@ -25,25 +26,33 @@ class _Held(NamedTuple):
     store: object
     claim: Claim
     lease: _native.Lease
+    # A lease that a transaction keeps has ended, although it has not been released.
+    has_ended: Callable[[], bool]
 
 
 # The leases of the `with` statements in each frame.
 _held: dict[Place, list[_Held]] = {}
 
 
-def note_block(store: object, claim: Claim, lease: _native.Lease, frame: FrameType) -> list[Place]:
+def note_block(
+    store: object,
+    claim: Claim,
+    lease: _native.Lease,
+    has_ended: Callable[[], bool],
+    frame: FrameType,
+) -> list[Place]:
     """Record that a `with` statement in `frame` holds `lease`, and return what `forget` needs."""
     places = enclosing_places(frame)
     forget(places)  # A signal handler can interrupt an exit before it gets there.
     for place in places:
-        _held.setdefault(place, []).append(_Held(store, claim, lease))
+        _held.setdefault(place, []).append(_Held(store, claim, lease, has_ended))
     return places
 
 
 def forget(places: list[Place]) -> None:
-    """Drop the records of released leases."""
+    """Drop the records of leases that have ended."""
     for place in places:
-        if rest := [each for each in _held.pop(place, ()) if not each.lease.released]:
+        if rest := [each for each in _held.pop(place, ()) if not each.has_ended()]:
             _held[place] = rest
 
 
@@ -55,9 +64,10 @@ def refuse_deadlock(
         return
     taken_slots = set()
     places = blocked_places(frame, task)
-    for its_store, held, lease in [each for place in places for each in _held.get(place, ())]:
+    enclosing = [each for place in places for each in _held.get(place, ())]
+    for its_store, held, lease, has_ended in enclosing:
         common = set(held.names).intersection(claim.names)
-        if not common or its_store != store or lease.released or lease.loss() is not None:
+        if not common or its_store != store or has_ended() or lease.loss() is not None:
             continue
         if claim.limit and held.limit and lease.slot < claim.limit:
             taken_slots.add(lease.slot)

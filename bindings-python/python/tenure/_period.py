@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-from typing import Union
+from datetime import datetime, timezone
+from typing import NamedTuple, Optional, Union
 
 from . import _native
 from ._arguments import Duration, seconds
@@ -15,14 +15,33 @@ Time = Union[datetime, float]
 _LATEST = 253_402_300_799
 
 
-def native_period(
+class Schedule(NamedTuple):
+    """The options of a period after validation."""
+
+    native: _native.Period
+    # The name of the option that defines the periods, and its values in seconds.
+    rule: tuple[object, ...]
+    due: Optional[float]
+    # Whether only a successful run is recorded.
+    retries: bool
+
+    def repeats(self, earlier: Schedule, period: tuple[float, float]) -> bool:
+        """Return whether a request now would be for the `period` that `earlier` has selected."""
+        if self.rule != earlier.rule or self.retries != earlier.retries:
+            return False
+        start, end = period
+        due = datetime.now(timezone.utc).timestamp() if self.due is None else self.due
+        return self.rule[0] == "period" or start <= due < end
+
+
+def schedule_of(
     once_per: Duration | None,
     at_least: Duration | None,
     period: tuple[Time, Time] | None,
     offset: Duration | None,
     due: datetime | None,
     retry: bool,
-) -> _native.Period | None:
+) -> Schedule | None:
     """Check the options of `Store.lock`, and return their period if they have one."""
     kinds = {"once_per": once_per, "at_least": at_least, "period": period}
     given = [name for name, value in kinds.items() if value is not None]
@@ -32,16 +51,19 @@ def native_period(
         raise InvalidArgument("offset and retry need once_per; retry also works with period")
     if due is not None and not isinstance(due, datetime):
         raise TypeError(f"due must be a datetime, not {due!r}")
-    time = None if due is None else _unix_seconds("due", due)
+    at = None if due is None else _unix_seconds("due", due)
     if period is not None:
         if not isinstance(period, (tuple, list)) or len(period) != 2:
             raise TypeError(f"period must be a pair of a start and an end, not {period!r}")
         start, end = (_unix_seconds("period", bound) for bound in period)
-        return _native.Period.between(start, end, time, retry)
+        native = _native.Period.between(start, end, at, retry)
+        return Schedule(native, ("period", start, end), at, retry)
     if (length := seconds("once_per", once_per)) is not None:
-        return _native.Period.every(length, seconds("offset", offset) or 0, time, retry)
+        shift = seconds("offset", offset) or 0
+        native = _native.Period.every(length, shift, at, retry)
+        return Schedule(native, ("once_per", length, shift), at, retry)
     if (interval := seconds("at_least", at_least)) is not None:
-        return _native.Period.at_least(interval, time)
+        return Schedule(_native.Period.at_least(interval, at), ("at_least", interval), at, False)
     if due is not None:
         raise InvalidArgument("due needs once_per, at_least or period")
     return None

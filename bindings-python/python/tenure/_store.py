@@ -12,12 +12,14 @@ from . import _native
 from ._arguments import Duration, Name, Options, Settings, encode, seconds
 from ._connection import Connection, Derived
 from ._election import Election
+from ._errors import LeaseLost
 from ._fence import Fence
+from ._keeping import TicketRelease
 from ._lease import Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock, Target
 from ._naming import Naming
 from ._nesting import Claim
-from ._period import Time, native_period
+from ._period import Time, schedule_of
 from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
 from ._ticket import AnyTicket, loss_is_gone, native_ticket
@@ -117,7 +119,8 @@ class Store:
         Durations are seconds or `timedelta`s. These options apply to every kind of lock:
 
         ttl: how long the lock outlasts a holder that has crashed. The default is 30 s.
-        timeout: how long an acquire waits before it raises `Busy`. By default there is no limit.
+        timeout: how long an acquire waits before it raises `Busy`. By default there is no limit,
+            or one TTL inside a transaction of Django.
         blocking: `False` raises `Busy` at once if the lock is held.
         grace: how long before the deadline a holder that cannot renew is told to stop. The default
             is a tenth of the TTL, from 0.1 to 5 s.
@@ -145,7 +148,8 @@ class Store:
         due: the scheduled time of this run, if it is not now.
         """
         settings = Settings(options)
-        schedule = native_period(once_per, at_least, period, offset, due, retry)
+        schedule = schedule_of(once_per, at_least, period, offset, due, retry)
+        native_period = None if schedule is None else schedule.native
 
         def target(name: Name) -> Target:
             key = encode("name", name)
@@ -153,8 +157,8 @@ class Store:
             return Target(
                 self._connection,
                 claim,
-                lambda it: it.lock(key, settings.native, schedule),
-                has_period=schedule is not None,
+                lambda it: it.lock(key, settings.native, native_period),
+                schedule=schedule,
             )
 
         return Lock(_per_call(target, name), settings, Lease)
@@ -218,7 +222,8 @@ class Store:
         The options are those of `lock`. A period belongs to the first name.
         """
         settings = Settings(options)
-        schedule = native_period(once_per, at_least, period, offset, due, retry)
+        schedule = schedule_of(once_per, at_least, period, offset, due, retry)
+        native_period = None if schedule is None else schedule.native
 
         def target(names: Iterable[Name]) -> Target:
             if isinstance(names, (str, bytes)):
@@ -228,8 +233,8 @@ class Store:
             return Target(
                 self._connection,
                 claim,
-                lambda it: it.multi_lock(keys, settings.native, schedule),
-                has_period=schedule is not None,
+                lambda it: it.multi_lock(keys, settings.native, native_period),
+                schedule=schedule,
             )
 
         return Lock(_per_call(target, names), settings, MultiLease)
@@ -266,14 +271,32 @@ class Store:
         """Release a detached lease, and never a later holder's.
 
         Returns `False` if it had already ended, so that another holder may have overlapped with
-        the work. Other errors are as for `extend`.
+        the work. Other errors are as for `extend`. Inside a transaction of Django, this extends the
+        lease by its TTL, and releases it when the transaction ends.
         """
-        return request(native_ticket(ticket).release(self._connection.get()))
+        native = native_ticket(ticket)
+        store = self._connection.get()
+        release = TicketRelease(native, self._connection)
+        if not release.is_deferred:
+            return request(native.release(store))
+
+        try:
+            return release.keep(self.extend(ticket))
+        except LeaseLost:
+            return False
 
     async def release_async(self, ticket: AnyTicket) -> bool:
         """Like `release`, for asyncio."""
         native = native_ticket(ticket)
-        return await request_async(native.release(await self._connection.get_async()))
+        store = await self._connection.get_async()
+        release = TicketRelease(native, self._connection)
+        if not release.is_deferred:
+            return await request_async(native.release(store))
+
+        try:
+            return release.keep(await self.extend_async(ticket))
+        except LeaseLost:
+            return False
 
     def status(self, name: Name) -> LockStatus:
         """Return who holds a lock. This is for monitoring; never base a decision to write on it."""
@@ -324,7 +347,8 @@ class Store:
         """Close the connections. Waits and later requests raise `Closed`.
 
         Held leases are lost. They are not released, because their work may still be running, and
-        expire after their TTL. A session lock ends at once, with its connection.
+        expire after their TTL. A session lock ends at once, with its connection. A transaction of
+        Django that keeps one of the leases then rolls back.
         """
         request(self._connection.close())
 

@@ -15,7 +15,7 @@ import os
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _native
@@ -28,6 +28,8 @@ T = TypeVar("T")
 
 # How long a wait in one of gevent's real threads keeps that thread's greenlets from running.
 _WORKER_SLICE = 0.02
+# How often a wait looks at a condition that cannot wake it, in seconds.
+_CONDITION_SLICE = 0.25
 
 
 def run(operation: Operation[T]) -> T:
@@ -93,6 +95,35 @@ async def wait_async(operation: Operation[Any], timeout: float | None = None) ->
         unwatch()
         if timer is not None:
             timer.cancel()
+
+
+def wait_unless(
+    operation: Operation[Any], timeout: float | None, is_over: Callable[[], bool]
+) -> bool:
+    """Like `wait`, but also return true soon after `is_over()` has become true."""
+    for limit in _slices(timeout):
+        if is_over() or wait(operation, limit):
+            return True
+    return is_over()
+
+
+async def wait_unless_async(
+    operation: Operation[Any], timeout: float | None, is_over: Callable[[], bool]
+) -> bool:
+    """Like `wait_unless`, for a task."""
+    for limit in _slices(timeout):
+        if is_over() or await wait_async(operation, limit):
+            return True
+    return is_over()
+
+
+def _slices(timeout: float | None) -> Iterator[float]:
+    """Yield the limits of at least one wait, until `timeout` has passed."""
+    left = math.inf if timeout is None else timeout
+    deadline = time.monotonic() + left
+    yield min(left, _CONDITION_SLICE)
+    while (left := deadline - time.monotonic()) > 0:
+        yield min(left, _CONDITION_SLICE)
 
 
 def watch(operation: Operation[Any], callback: Callable[[], None]) -> Callable[[], object]:

@@ -10,6 +10,7 @@ from typing import Any
 from django.db import Error, connections, transaction  # type: ignore[import-untyped]
 
 from .. import _native
+from .._errors import LeaseLost
 from .commit import Commit
 from .database import (
     MULTI_LOCK_ADVICE,
@@ -135,7 +136,11 @@ def _recording_commit(connection: Any, commit: Commit) -> Iterator[None]:  # noq
     def recorded() -> None:
         restore()  # A hook may commit another transaction.
         with commit.sending():
-            send()
+            try:
+                send()
+            except LeaseLost:  # The transaction has lost a lease that it kept, and has rolled back.
+                commit.withdraw()
+                raise
 
     attributes["commit"] = recorded
     try:

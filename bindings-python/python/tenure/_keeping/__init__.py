@@ -1,0 +1,10 @@
+"""Keeps an exclusive lease that ends inside a transaction of Django until that transaction ends.
+
+Otherwise the next holder would read the data from before the commit.
+"""
+
+from .kept import Wanted
+from .ticket import TicketRelease
+from .use import Use
+
+__all__ = ["TicketRelease", "Use", "Wanted"]
