@@ -8,6 +8,7 @@ import redis
 
 import tenure
 from databases import bank, databases, django_account, holder, postgres  # noqa: F401 - fixtures
+from django_bank import till  # noqa: F401 - a fixture
 from fenced_cases import client, relay  # noqa: F401 - fixtures
 from pauses_bank import bank_on  # noqa: F401 - a fixture
 from support import PASSWORD, Redis, provided

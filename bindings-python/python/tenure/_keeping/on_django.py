@@ -68,7 +68,7 @@ def _is_in_transaction(connection: Connection) -> bool:
 def _may_have_run_statement(connection: Connection) -> bool:
     if connection.in_atomic_block or _transaction_of(connection).last_statement:
         return True
-    return is_driver_in_transaction(connection.connection)
+    return bool(is_driver_in_transaction(connection.connection))
 
 
 def _known_transaction(connection: Connection) -> Transaction | None:

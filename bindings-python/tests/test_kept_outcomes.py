@@ -1,0 +1,228 @@
+"""A kept lease and its transaction's outcome: losses, and the records of periods."""
+
+import contextlib
+import math
+import threading
+from unittest import mock
+
+import django.db
+import pytest
+from django.db import transaction
+
+import tenure
+from django_bank import Till, in_thread, on_each_database
+from support import TIMEOUT, eventually
+from test_period import CENTURY, day, runs, warnings
+
+
+@on_each_database
+def test_a_lost_lease_rolls_back_and_then_raises(till):
+    hook, lost = mock.Mock(), threading.Event()
+    with pytest.raises(tenure.LeaseLost, match="was rolled back") as raised, till.atomic():
+        transaction.on_commit(hook, till.alias)
+        with tenure.connect(f"memory://{till.name}").lock("other"):
+            till.read()
+        till.locked_deposit(on_lost=lost.set)
+        till.store.close()
+        assert lost.wait(TIMEOUT)
+
+    assert (raised.value.reason, till.committed(), hook.called) == ("closed", 0, False)
+    assert not tenure.connect(f"memory://{till.name}").status("other").held
+    with till.atomic():
+        till.deposit()
+    assert (till.committed(), hook.called) == (10, False)
+
+
+def test_at_most_limits_a_kept_lease(till):
+    lost = threading.Event()
+    with pytest.raises(tenure.LeaseLost, match=r"time limit.*rolled back"), till.atomic():
+        lease = till.lock(at_most=0.5, on_lost=lost.set).acquire()
+        till.deposit()
+        lease.release()
+        assert lost.wait(TIMEOUT)
+    assert till.committed() == 0
+
+
+def test_a_lost_lease_is_not_reused(till):
+    with pytest.raises(tenure.LeaseLost, match="was rolled back"), till.atomic():
+        till.locked_deposit()
+        till.store.close()
+        with (
+            pytest.raises(tenure.LeaseLost),
+            tenure.connect(f"memory://{till.name}").lock(till.name),
+        ):
+            pytest.fail("entered without the lock")
+
+
+@on_each_database
+@pytest.mark.parametrize("ending", ["commit", "set_autocommit"])
+def test_a_loss_forbids_a_commit_without_autocommit(till, ending):
+    till.connection.set_autocommit(False)
+    till.locked_deposit()
+    till.store.close()
+    with pytest.raises(tenure.LeaseLost):
+        till.connection.commit() if ending == "commit" else till.connection.set_autocommit(True)
+    till.connection.commit()
+    assert till.committed() == 0
+
+
+def test_a_loss_that_the_transaction_catches_still_rolls_it_back(till):
+    with pytest.raises(tenure.LeaseLost, match="was rolled back"), till.atomic():
+        with contextlib.suppress(tenure.LeaseLost), till.lock():
+            till.deposit()
+            till.store.close()
+        with contextlib.suppress(KeyError), till.atomic():
+            raise KeyError
+    assert till.committed() == 0
+
+
+def test_a_loss_whose_savepoint_was_rolled_back_lets_the_rest_commit(till):
+    with till.atomic():
+        till.deposit()
+        with pytest.raises(tenure.LeaseLost), till.atomic(), till.lock():
+            till.deposit()
+            till.store.close()
+    assert till.committed() == 10
+
+
+@pytest.mark.parametrize("options", [{}, {"once_per": CENTURY}])
+def test_a_loss_that_only_the_release_reveals_is_logged(till, name, caplog, options):
+    with till.atomic():
+        lease = till.locked_deposit(ttl=600, **options)
+        till.store.break_lock(name, lease.token)
+    assert till.committed() == 10
+    assert warnings(caplog, name, "the transaction has committed, but")
+
+
+def test_a_loss_inside_a_fenced_transaction_is_no_unknown_commit(till, holder):
+    with pytest.raises(tenure.LeaseLost, match="rolled back"), holder(1).fenced(till.connection):
+        till.locked_deposit()
+        till.store.close()
+    assert till.committed() == 0
+
+
+def test_a_detached_lease_that_expires_before_the_commit_rolls_back(till, monkeypatch):
+    ticket = till.lock(ttl=600).acquire().detach()
+    with pytest.raises(tenure.LeaseLost, match="expired"), till.atomic():
+        till.deposit()
+        assert till.store.release(ticket)
+        monkeypatch.setattr("tenure._keeping.ticket.time", mock.Mock(monotonic=lambda: math.inf))
+    assert till.committed() == 0
+
+
+@on_each_database
+def test_a_period_is_recorded_after_the_commit_and_is_not_repeated_before(till):
+    job = till.lock(once_per=CENTURY)
+    with till.atomic():
+        with job as lease:
+            till.deposit()
+        with pytest.raises(tenure.AlreadyDone) as repeat, job:
+            pytest.fail("the job ran twice")
+        assert (repeat.value.until, repeat.value.unexpected) == (lease.period[1], False)
+    assert (till.committed(), till.is_held(), runs(job)) == (10, False, False)
+
+
+def test_done_records_after_the_commit_and_release_does_not(till):
+    job = till.lock(once_per=CENTURY)
+    for end in tenure.Lease.release, tenure.Lease.done:
+        with till.atomic():
+            lease = job.acquire()
+            till.deposit()
+            end(lease)
+            assert till.is_held()
+    assert not runs(job)
+
+
+@pytest.mark.parametrize(
+    "ending", ["rollback", "savepoint", "own savepoint", "close", "close in the job", "aborted"]
+)
+def test_a_job_whose_work_is_rolled_back_is_not_recorded(till, ending):
+    job = till.lock(once_per=CENTURY)
+    with till.atomic():
+        savepoint = transaction.savepoint()
+        with till.atomic():
+            with job:
+                till.deposit()
+                if ending == "close in the job":
+                    till.connection.close()
+            if ending == "savepoint":
+                transaction.set_rollback(True)
+
+        if ending == "rollback":
+            transaction.set_rollback(True)
+        elif ending == "own savepoint":
+            transaction.savepoint_rollback(savepoint)
+        elif ending == "close":
+            till.connection.close()
+        elif ending == "aborted":
+            with pytest.raises(django.db.DataError):
+                till.sql("SELECT 1 / 0")
+    assert (till.committed(), runs(job)) == (0, True)
+
+
+def test_a_later_savepoints_rollback_leaves_the_job_done(till):
+    job = till.lock(once_per=CENTURY)
+    with till.atomic():
+        job(till.deposit)()
+        with till.atomic():
+            transaction.set_rollback(True)
+    assert not runs(job)
+
+
+@pytest.mark.parametrize("is_in_job", [False, True])
+def test_a_job_that_failed_can_be_repeated_in_its_transaction(till, is_in_job):
+    job = till.lock(once_per=CENTURY)
+    with till.atomic():
+        with contextlib.suppress(KeyError), till.atomic():
+            with job:
+                till.deposit()
+                if is_in_job:
+                    raise KeyError
+            raise KeyError
+        job(till.deposit)()
+    assert (till.committed(), runs(job)) == (10, False)
+
+
+@pytest.mark.parametrize("options", [{"at_least": 3600}, {"once_per": CENTURY, "retry": False}])
+def test_a_failed_run_that_counts_is_not_repeated(till, options):
+    with till.atomic():
+        with contextlib.suppress(KeyError), till.lock(**options):
+            till.deposit()
+            raise KeyError
+        assert not runs(till.lock(**options))
+
+
+def test_another_period_is_not_taken_for_a_repeat(till):
+    def job(due):
+        return till.lock(once_per=86400, due=due)
+
+    with till.atomic():
+        job(day(1))(till.deposit)()
+        assert not runs(job(day(1).replace(hour=5)))
+        with pytest.raises(tenure.Busy, match="commit first"):
+            job(day(2)).acquire()
+    assert runs(job(day(2)))
+
+
+@pytest.mark.parametrize("rolls_back", ["outer", "inner", "neither"])
+def test_a_job_is_recorded_only_if_each_of_its_databases_commits(till, databases, name, rolls_back):
+    inner = Till(databases["mysql"], name)
+    job = till.lock(once_per=CENTURY)
+    with till.atomic(), inner.atomic():
+        with job:
+            till.deposit()
+            inner.deposit()
+        transaction.set_rollback(rolls_back == "outer", till.alias)
+        transaction.set_rollback(rolls_back == "inner", inner.alias)
+    assert in_thread(runs, job) == (rolls_back != "neither")
+
+
+def test_a_record_that_fails_after_the_commit_is_only_logged(
+    till, redis_store, redis_client, name, caplog
+):
+    with till.atomic():
+        redis_store.lock(name, once_per=CENTURY)(till.deposit)()
+        (record,) = redis_client.keys(f"*{name}~done")
+        redis_client.set(record, "not a number")
+    assert till.committed() == 10
+    assert eventually(lambda: warnings(caplog, name, "the job may run again"))
