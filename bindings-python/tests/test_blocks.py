@@ -284,7 +284,8 @@ def test_a_loss_cancels_the_task_that_a_generator_holds_the_lock_for(memory, nam
         await generator.__anext__()
         with pytest.raises(asyncio.CancelledError):
             await asyncio.sleep(TIMEOUT)
-        await generator.aclose()
+        with pytest.raises(tenure.LeaseLost):
+            await generator.aclose()
 
     asyncio.run(main())
 

@@ -7,6 +7,7 @@ import contextlib
 import gc
 import inspect
 import opcode
+import sys
 import threading
 import weakref
 from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
@@ -20,6 +21,8 @@ _WITH = {
     for name in ("SETUP_WITH", "BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")
 }
 _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
+# From Python 3.11 on, one of these tells an async generator's `yield` from its `await`.
+_ASYNC_YIELD = {opcode.opmap.get(name) for name in ("ASYNC_GEN_WRAP", "CALL_INTRINSIC_1")}
 _ENTRIES = ("__enter__", "__aenter__", "enter_async_context")
 _WRAPPERS = ("async_generator_asend", "anext_awaitable", "coroutine_wrapper")
 
@@ -110,6 +113,20 @@ def iterated_generator(frame: FrameType | None) -> Place | None:
             break
         frame = caller
     return None
+
+
+def can_await_while_closing(error: GeneratorExit) -> bool:
+    """Return whether `error` comes from `aclose`, and not from the `close` of a coroutine."""
+    origin = error.__traceback__
+    while origin is not None and origin.tb_next is not None:
+        origin = origin.tb_next
+    if origin is None or not origin.tb_frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR:
+        return False
+
+    code, at = origin.tb_frame.f_code.co_code, origin.tb_lasti
+    if sys.version_info < (3, 11):
+        return code[at] == opcode.opmap["YIELD_VALUE"]
+    return not _ASYNC_YIELD.isdisjoint(code[max(at - 4, 0) : at : 2])
 
 
 def is_waiting_in(task: asyncio.Task[Any], generator: Place) -> bool:

@@ -2,13 +2,28 @@
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, Optional, TypeVar
 
 from ._blocks import Block, Caller
 from ._frames import current_owner
 from ._lease import BaseLease
 
 L = TypeVar("L", bound=BaseLease)
+
+
+class Exit(NamedTuple):
+    """What the exit of a block has to do."""
+
+    # The lease to end, or `None` if that is not known yet.
+    lease: Optional[BaseLease]
+    # Other leases that the block may have had, if it is left by hand.
+    doubtful: list[BaseLease]
+
+    def report_doubtful_loss(self, error: BaseException | None) -> None:
+        """A loss must reach its block, so it reaches each that it could belong to."""
+        for lease in self.doubtful:
+            lease._loss = lease._loss or lease._native.loss()
+            lease._report_loss(error)
 
 
 class Holds(Generic[L]):
@@ -35,19 +50,19 @@ class Holds(Generic[L]):
                 return lease
         return None
 
-    def leave(self, block: Block) -> L | None:
-        """Remove `block`, and return its lease, or `None` if that is not known yet."""
+    def leave(self, block: Block) -> Exit:
+        """Remove `block`."""
         held = self._leases.pop(block, None)
-        lease = held[0] if held else self._leave_by_hand(block.caller)
+        left = Exit(held[0], []) if held else self._leave_by_hand(block.caller)
         # Once every block that an unmatched exit could mean has been left, none is working.
         unmatched = self._unmatched.copy()
         if unmatched and not any(each.is_loose for each, _ in self._blocks()):
             for each in unmatched:
                 each._begin_release()
                 self._unmatched.discard(each)
-        return lease
+        return left
 
-    def _leave_by_hand(self, caller: Caller) -> L | None:
+    def _leave_by_hand(self, caller: Caller) -> Exit:
         owner = current_owner()
         # A thread or task with a block of its own does not call on behalf of another.
         has_own = any(block.caller.owner == its == owner for block, its in self._blocks())
@@ -65,10 +80,15 @@ class Holds(Generic[L]):
             if held := self._leases.pop(candidates[-1], None):
                 break
         # The blocks of one frame, thread or task are nested.
-        if len(candidates) == 1 or any(best[1:-1]):
-            return held[0]
+        if any(best[1:-1]):
+            return Exit(held[0], [])
+        if len(candidates) == 1:
+            return Exit(held[0], [*self._unmatched.copy()])
+
         self._unmatched.add(held[0])
-        return None
+        leases = self._leases.copy()
+        others = [leases[block][0] for block in candidates if block in leases]
+        return Exit(None, [*self._unmatched.copy(), *others])
 
     def _blocks(self) -> list[tuple[Block, object]]:
         """Return the open blocks and their owners."""

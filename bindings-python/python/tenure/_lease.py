@@ -17,7 +17,7 @@ from ._blocks import Block, BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, Unsupported, lease_lost
 from ._fenced import FencedBlock, Holder, LeaseState, Transaction
-from ._frames import Place, current_task, iterated_generator
+from ._frames import Place, can_await_while_closing, current_task, iterated_generator
 from ._keeping import Use
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
@@ -259,10 +259,8 @@ class BaseLease(BlockManager):
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         try:
-            if isinstance(self, JobLease) and not self._released:
-                if kind is None:
-                    return self.done()
-                self._warn_if_clean_exit(error)
+            if isinstance(self, JobLease) and self._has_succeeded(kind, error):
+                return self.done()
             self.release()
             self._report_loss(error)
         finally:
@@ -275,13 +273,11 @@ class BaseLease(BlockManager):
         try:
             canceller, self._canceller = self._canceller, None
             cancelled_by_loss = canceller is not None and canceller.stop()
-            if kind is GeneratorExit:  # A coroutine that is being closed cannot wait.
+            if isinstance(error, GeneratorExit) and not can_await_while_closing(error):
                 self._begin_release()
-                return None
-            if isinstance(self, JobLease) and not self._released:
-                if kind is None:
-                    return await self.done_async()
-                self._warn_if_clean_exit(error)
+                return self._report_loss(error)
+            if isinstance(self, JobLease) and self._has_succeeded(kind, error):
+                return await self.done_async()
             await self.release_async()
             ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
             self._report_loss(None if ours else error)
@@ -325,7 +321,8 @@ class BaseLease(BlockManager):
         if self._loss is None:
             return
         loss = self._error(self._loss)
-        if error is None:
+        # A generator's `close` swallows its `GeneratorExit`.
+        if error is None or isinstance(error, GeneratorExit):
             raise loss
         if sys.version_info >= (3, 11) and not isinstance(error, type(loss)):
             error.add_note(str(loss))
@@ -385,6 +382,8 @@ class JobLease(BaseLease):
 
     # Whether the lock has a period that is recorded after the job.
     _records_success = False
+    # The exception that was being handled when a helper, such as an `ExitStack`, entered the block.
+    _handled_at_entry: BaseException | None = None
 
     @property
     def period(self) -> Optional[tuple[datetime, datetime]]:
@@ -423,6 +422,30 @@ class JobLease(BaseLease):
         finally:
             await self.release_async()
         self._raise_if_gone()
+
+    def _open(self, block: Block, frame: FrameType | None, *, cancels: bool) -> None:
+        super()._open(block, frame, cancels=cancels)
+        if self._records_success and not block.is_statement:
+            self._handled_at_entry = sys.exc_info()[1]
+
+    def _has_succeeded(self, kind: type[BaseException] | None, error: BaseException | None) -> bool:
+        """Return whether the job of a block that is being left is done, and explain a doubt."""
+        if self._released:
+            return False
+        if kind is not None:
+            self._warn_if_clean_exit(error)
+            return False
+
+        # `finally: stack.close()` does not pass the exception on.
+        is_statement = self._block is not None and self._block.is_statement
+        handled = None if is_statement else sys.exc_info()[1]
+        if self._records_success and handled is not None and handled is not self._handled_at_entry:
+            self._warn_unrecorded(
+                f"its block was closed while {type(handled).__name__} was being handled; "
+                "if the job has succeeded, call lease.done() first"
+            )
+            return False
+        return True
 
     def _raise_if_gone(self) -> None:
         if self._loss is not None and self._loss[0] == "gone":

@@ -88,7 +88,8 @@ class Lock(BlockManager, Generic[L]):
     A block releases its own lease, in any thread and order. If a helper calls `__enter__` and
     `__exit__` itself, as in a thread pool, give it a lease or a lock that no other block uses.
     Otherwise, such an exit releases the newest lease that the same object, generator, task or
-    thread entered. If there is none, the release waits until every block it could mean has ended.
+    thread entered. If there is none, the release waits until every block it could mean has ended,
+    and each of those exits reports a loss of any of their leases.
     """
 
     def __init__(
@@ -296,14 +297,18 @@ class Lock(BlockManager, Generic[L]):
     def _exit(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
-        if lease := self._holds.leave(block):
-            lease._exit(block, kind, error)
+        left = self._holds.leave(block)
+        if left.lease is not None:
+            left.lease._exit(block, kind, error)
+        left.report_doubtful_loss(error)
 
     async def _exit_async(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
-        if lease := self._holds.leave(block):
-            await lease._exit_async(block, kind, error)
+        left = self._holds.leave(block)
+        if left.lease is not None:
+            await left.lease._exit_async(block, kind, error)
+        left.report_doubtful_loss(error)
 
     def _begin_block(
         self, native: _native.Lock, frame: FrameType | None, task: asyncio.Task[Any] | None
