@@ -48,6 +48,26 @@ func TestEventsGoToSlog(t *testing.T) {
 }
 
 // The logger belongs to the process, so this test runs alone.
+func TestADeferredReleaseLogsALossBeforeItReturns(t *testing.T) {
+	var log logBuffer
+	defer tenure.SetLogger(nil)
+	tenure.SetLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	f := connect(t, newMemoryURL())
+	for name, end := range map[string]func(*tenure.Lease) error{"released": (*tenure.Lease).Release, "done": (*tenure.Lease).Done} {
+		warning := `level=WARN .*overlapped.* lock=` + name
+		f.ok(end(f.take(name, longTTL)))
+		f.require(!log.has(warning), "%s: a loss is logged without one", name)
+
+		func() {
+			lease := f.take(name, longTTL)
+			defer end(lease)
+			f.ok(errorOf(f.store.Break(f.ctx, name, lease.Token())))
+		}()
+		f.require(log.has(warning), "%s: the loss is not logged", name)
+	}
+}
+
+// The logger belongs to the process, so this test runs alone.
 func TestWarningsOfTheSelfCheckGoToSlog(t *testing.T) {
 	var log logBuffer
 	defer tenure.SetLogger(nil)

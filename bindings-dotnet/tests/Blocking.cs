@@ -1,3 +1,4 @@
+using System.Transactions;
 using Microsoft.Extensions.DependencyInjection;
 using Tenure.Hosting;
 
@@ -37,9 +38,18 @@ internal static class Blocking
 
         var job = store.Lock("job", LongTtl with { Schedule = Schedule.OncePer(TimeSpan.FromDays(36_500)) });
         job.Acquire().Dispose();
-        using (var run = job.Acquire())
-            That(run.Complete());
+        using (var scope = new TransactionScope(TransactionScopeOption.Required, TimeSpan.Zero))
+        {
+            job.Acquire().Dispose();
+            That(job.Acquire().Complete());
+            scope.Complete();
+        }
         Throws<AlreadyDoneException>(() => job.Acquire());
+
+        var plain = store.Lock("plain", LongTtl with { Schedule = Schedule.OncePer(TimeSpan.FromDays(36_500)) });
+        using (var run = plain.Acquire())
+            That(run.Complete());
+        Throws<AlreadyDoneException>(() => plain.Acquire());
         return Task.CompletedTask;
     }
 

@@ -65,6 +65,35 @@ internal static class Leases
         }));
     }
 
+    [Test(StoreKind.Redis)]
+    private static async Task RunReportsALossThatOnlyTheWorksOwnReleaseFinds(Sandbox box)
+    {
+        await ThrowsAsync<LeaseLostException>(() => box.Store.Lock("broken", LongTtl).RunAsync(async (lease, stopping) =>
+        {
+            await box.Store.BreakAsync("broken", lease.Token, stopping);
+            _ = lease.ReleaseAsync();
+        }));
+    }
+
+    [Test(StoreKind.Folder)]
+    private static async Task LeavingAScopeReportsALossOnce(Sandbox box)
+    {
+        var limited = LongTtl with { AtMost = Seconds(1) };
+        var (awaited, blocking, released) = (await box.Take("a", limited), await box.Take("b", limited), await box.Take("c", limited));
+        await Eventually(() => !awaited.IsHeld && !blocking.IsHeld && !released.IsHeld);
+
+        // Seeing the loss does not count as handling it.
+        Throws<LeaseLostException>(awaited.ThrowIfLost);
+        await ThrowsAsync<LeaseLostException>(() => awaited.DisposeAsync().AsTask());
+        Throws<LeaseLostException>(blocking.Dispose);
+        await ThrowsAsync<LeaseLostException>(released.ReleaseAsync);
+        foreach (var lease in new[] { awaited, blocking, released })
+        {
+            lease.Dispose();
+            await lease.DisposeAsync();
+        }
+    }
+
     [Test]
     private static async Task RunReplacesACancellationWithItsCause(Sandbox box)
     {

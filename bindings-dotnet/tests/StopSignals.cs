@@ -115,6 +115,15 @@ internal static class StopSignals
     }
 
     [Test(StoreKind.Folder)]
+    private static async Task ACancelledJobThatReturnsIsNotRecorded(Sandbox box)
+    {
+        var job = box.Store.Lock("job", LongTtl with { Schedule = Schedule.OncePer(TimeSpan.FromDays(36_500)) });
+        using var cancel = new CancellationTokenSource();
+        await ThrowsAsync<OperationCanceledException>(() => job.RunAsync((_, _) => cancel.CancelAsync(), WaitLimit, cancel.Token));
+        await PassThrough(job);
+    }
+
+    [Test(StoreKind.Folder)]
     private static async Task ACancelledJobCannotRecordItself(Sandbox box)
     {
         var job = box.Store.Lock("job", LongTtl with { Schedule = Schedule.OncePer(TimeSpan.FromDays(1)) });

@@ -5,6 +5,8 @@
 #include <iostream>
 #include <thread>
 
+#include <unistd.h>
+
 #include "../examples/cpp/tenure.hpp"
 
 using namespace std::chrono_literals;
@@ -118,6 +120,52 @@ static void a_loss_stops_both_tokens_and_is_logged(const Store &store)
     REQUIRE(warnings > 0);
 }
 
+// Returns what the call has written to stderr.
+static std::string stderr_of(const std::function<void()> &call)
+{
+    std::FILE *file = std::tmpfile();
+    int original = dup(STDERR_FILENO);
+    REQUIRE(file && original >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0);
+    call();
+    dup2(original, STDERR_FILENO);
+    close(original);
+
+    std::string text(1024, '\0');
+    std::rewind(file);
+    text.resize(std::fread(text.data(), 1, text.size(), file));
+    std::fclose(file);
+    return text;
+}
+
+static void the_destructor_reports_a_loss_that_no_call_has_thrown(const Store &store)
+{
+    auto leave_broken = [&] {
+        Lease lease(store, "left");
+        store.break_lock("left", lease.token());
+    };
+    REQUIRE(stderr_of(leave_broken).find("the store no longer has it") != std::string::npos);
+    REQUIRE(stderr_of([&] { Lease lease(store, "left"); }).empty());
+
+    std::atomic_int errors = 0;
+    {
+        tenure::Logger logger([&](const tenure_client_log_record &) { errors++; }, TENURE_CLIENT_LOG_ERROR);
+        REQUIRE(stderr_of(leave_broken).empty());
+    }
+    REQUIRE(errors == 1);
+
+    tenure_client_options limited{};
+    limited.at_most_ms = 300;
+    for (bool checks : {false, true}) {
+        std::string text = stderr_of([&] {
+            Lease lease(store, "left", limited);
+            tenure_client_wait_lost(lease.handle(), TENURE_CLIENT_FOREVER);
+            if (checks)
+                kind_of([&] { lease.check(); });
+        });
+        REQUIRE(text.empty() == checks);
+    }
+}
+
 int main(int argc, char **argv)
 {
     REQUIRE(argc == 2 && tenure::schema("postgres").find("tenure_admit") != std::string::npos);
@@ -131,4 +179,5 @@ int main(int argc, char **argv)
     a_ticket_outlives_its_lease(store);
     a_listed_lock_can_be_broken(store);
     a_loss_stops_both_tokens_and_is_logged(store);
+    the_destructor_reports_a_loss_that_no_call_has_thrown(store);
 }

@@ -10,26 +10,31 @@ public sealed partial class DistributedLock
 {
     private readonly LockStore store;
     private readonly LockMember[] members;
-    private readonly Acquirer acquirer;
+    private readonly Requester requester;
     private readonly NativeSchedule[]? schedule;
 
     internal DistributedLock(LockStore store, LockMember[] members, LockOptions? options)
     {
         this.store = store;
         this.members = members;
-        acquirer = new(store.Connection, options);
+        requester = new(new(store.Connection, members, options?.Schedule), options);
         schedule = options?.Schedule is { } given ? [given.ToNative()] : null;
     }
 
-    /// <summary>Waits for the lock without a limit, even while the store is unreachable.</summary>
+    /// <summary>Waits for the lock with the default timeout, even while the store is unreachable.</summary>
     /// <inheritdoc cref="AcquireAsync(TimeSpan?, CancellationToken)"/>
     public Task<Lease> AcquireAsync(CancellationToken cancellationToken) => AcquireAsync(null, cancellationToken);
 
     /// <summary>Waits for the lock, without holding a thread.</summary>
-    /// <param name="timeout">How long to wait. Null and <see cref="Timeout.InfiniteTimeSpan"/> set no limit.</param>
+    /// <param name="timeout">
+    /// How long to wait. <see cref="Timeout.InfiniteTimeSpan"/> sets no limit. Nor does null, except that it is one TTL inside a
+    /// <c>TransactionScope</c>.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait. It has no effect on a lease that was granted.</param>
     /// <returns>The lease, which the caller must dispose of.</returns>
-    /// <exception cref="LockBusyException">The lock was still held after the timeout.</exception>
+    /// <exception cref="LockBusyException">
+    /// The lock was still held after the timeout, or the caller's transaction keeps another lease that blocks it.
+    /// </exception>
     /// <exception cref="AlreadyDoneException">The lock has a schedule, and its job is not due.</exception>
     /// <exception cref="JobSkippedException">The job is not due, but may not have run in this period.</exception>
     public async Task<Lease> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
@@ -44,8 +49,8 @@ public sealed partial class DistributedLock
     /// </summary>
     public async Task<Lease?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = await WaitAsync(timeout, blocking: false, cancellationToken).ConfigureAwait(false);
-        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+        var acquisition = await WaitAsync(timeout, blocking: false, cancellationToken).ConfigureAwait(false);
+        return acquisition.IsBusy ? null : Hold(acquisition, cancellationToken);
     }
 
     /// <summary>
@@ -56,7 +61,7 @@ public sealed partial class DistributedLock
     /// Receives the lease and its <see cref="Lease.Stopping"/>. Its exception is rethrown, except that a cancellation through
     /// that token is replaced by the cause.
     /// </param>
-    /// <param name="timeout">How long to wait for the lock. By default there is no limit.</param>
+    /// <param name="timeout">How long to wait for the lock. By default there is no limit, or one TTL in a <c>TransactionScope</c>.</param>
     /// <param name="cancellationToken">Cancels the wait, or tells the work to stop.</param>
     /// <exception cref="LeaseStoppingException">The grace period began before the work ended, even if it returned.</exception>
     /// <exception cref="LeaseLostException">The lease was lost before the work ended.</exception>
@@ -92,21 +97,20 @@ public sealed partial class DistributedLock
     /// <inheritdoc cref="TryAcquireAsync(TimeSpan, CancellationToken)"/>
     public Lease? TryAcquire(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = Wait(timeout, cancellationToken);
-        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+        var acquisition = Wait(timeout, cancellationToken);
+        return acquisition.IsBusy ? null : Hold(acquisition, cancellationToken);
     }
 
-    private Outcome Wait(TimeSpan? timeout, CancellationToken cancellationToken) =>
+    private Acquisition Wait(TimeSpan? timeout, CancellationToken cancellationToken) =>
         WaitAsync(timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
 
-    private Task<Outcome> WaitAsync(TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
+    private Task<Acquisition> WaitAsync(TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
     {
         NestedLocks.Check(store, members);
-        return acquirer.WaitAsync(Start, timeout, blocking, cancellationToken);
+        return requester.WaitAsync(Start, timeout, blocking, cancellationToken);
     }
 
-    private Lease Hold(Outcome outcome, CancellationToken cancellationToken) =>
-        new(outcome.OrThrow(cancellationToken).Lease, store, members, schedule is not null);
+    private Lease Hold(Acquisition acquisition, CancellationToken cancellationToken) => new(acquisition.OrThrow(cancellationToken), store);
 
     private unsafe Status Start(NativeOptions options, long timeoutMs, nint completion, nint data)
     {

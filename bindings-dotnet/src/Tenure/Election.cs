@@ -8,7 +8,7 @@ public sealed class Election
 {
     private readonly LockStore store;
     private readonly byte[] name;
-    private readonly Acquirer acquirer;
+    private readonly Requester requester;
 
     internal Election(LockStore store, string name, LockOptions? options)
     {
@@ -17,24 +17,27 @@ public sealed class Election
         this.store = store;
         this.name = Arguments.Bytes(name);
         Name = name;
-        acquirer = new(store.Connection, options);
+        requester = new(new(store.Connection, [LockMember.Exclusive(name)], IsCampaign: true), options);
     }
 
     /// <summary>The election's name.</summary>
     public string Name { get; }
 
-    /// <summary>Waits for the leadership without a limit, and publishes the value.</summary>
+    /// <summary>Waits for the leadership with the default timeout, and publishes the value.</summary>
     public Task<Leadership> CampaignAsync(string value, CancellationToken cancellationToken) =>
         CampaignAsync(value, null, cancellationToken);
 
     /// <summary>Waits for the leadership, without holding a thread, and publishes the value.</summary>
     /// <param name="value">What observers see, such as this process's address.</param>
-    /// <param name="timeout">How long to wait. Null and <see cref="Timeout.InfiniteTimeSpan"/> set no limit.</param>
+    /// <param name="timeout">
+    /// How long to wait. <see cref="Timeout.InfiniteTimeSpan"/> sets no limit. Nor does null, except that it is one TTL inside a
+    /// <c>TransactionScope</c>.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait. It has no effect on a leadership that was granted.</param>
     /// <exception cref="LockBusyException">There was still another leader after the timeout.</exception>
     public async Task<Leadership> CampaignAsync(
         string value, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Hold(await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false), cancellationToken);
+        Hold(await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false), value, cancellationToken);
 
     /// <summary>
     /// Like <see cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>, but returns null if there is another leader, and
@@ -43,8 +46,8 @@ public sealed class Election
     public async Task<Leadership?> TryCampaignAsync(
         string value, TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false);
-        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+        var acquisition = await WaitAsync(value, timeout, blocking: false, cancellationToken).ConfigureAwait(false);
+        return acquisition.IsBusy ? null : Hold(acquisition, value, cancellationToken);
     }
 
     /// <summary>
@@ -78,14 +81,14 @@ public sealed class Election
     /// <summary>The blocking form of <see cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>. It needs no pool thread.</summary>
     /// <inheritdoc cref="CampaignAsync(string, TimeSpan?, CancellationToken)"/>
     public Leadership Campaign(string value, TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Hold(WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult(), cancellationToken);
+        Hold(WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult(), value, cancellationToken);
 
     /// <summary>The blocking form of <see cref="TryCampaignAsync"/>. It needs no pool thread.</summary>
     /// <inheritdoc cref="TryCampaignAsync"/>
     public Leadership? TryCampaign(string value, TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
-        var outcome = WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
-        return outcome.Status == Status.Busy ? null : Hold(outcome, cancellationToken);
+        var acquisition = WaitAsync(value, timeout, blocking: true, cancellationToken).GetAwaiter().GetResult();
+        return acquisition.IsBusy ? null : Hold(acquisition, value, cancellationToken);
     }
 
     /// <summary>Reads the leader from the store, and returns null if there is none.</summary>
@@ -118,11 +121,11 @@ public sealed class Election
         }
     }
 
-    private Task<Outcome> WaitAsync(string value, TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
+    private Task<Acquisition> WaitAsync(string value, TimeSpan? timeout, bool blocking, CancellationToken cancellationToken)
     {
         var bytes = Arguments.Bytes(value);
         NestedLocks.Check(store, [LockMember.Exclusive(Name)]);
-        return acquirer.WaitAsync(
+        return requester.WaitAsync(
             (options, timeoutMs, completion, data) => Native.tenure_client_campaign_async(
                 store.Handle, name, (nuint)name.Length, bytes, (nuint)bytes.Length, options, timeoutMs, completion, data),
             timeout,
@@ -130,6 +133,22 @@ public sealed class Election
             cancellationToken);
     }
 
-    private Leadership Hold(Outcome outcome, CancellationToken cancellationToken) =>
-        new(outcome.OrThrow(cancellationToken).Lease, store, Name);
+    private Leadership Hold(Acquisition acquisition, string value, CancellationToken cancellationToken)
+    {
+        var leadership = new Leadership(acquisition.OrThrow(cancellationToken), store);
+        if (!acquisition.Grant!.IsKept)
+            return leadership;
+
+        // A reused lease has the value of the earlier campaign.
+        try
+        {
+            leadership.Proclaim(value);
+            return leadership;
+        }
+        catch
+        {
+            leadership.Dispose();
+            throw;
+        }
+    }
 }

@@ -5,8 +5,8 @@ namespace Tenure;
 /// <summary>The lease of an election's leader. Release it to resign.</summary>
 public sealed class Leadership : Lease
 {
-    internal Leadership(nint id, LockStore store, string name)
-        : base(id, store, [LockMember.Exclusive(name)], scheduled: false)
+    internal Leadership(Acquisition acquisition, LockStore store)
+        : base(acquisition, store)
     {
     }
 

@@ -1,3 +1,5 @@
+using System.Transactions;
+using Tenure.Ambient;
 using Tenure.Fenced;
 using Tenure.Interop;
 
@@ -7,6 +9,7 @@ namespace Tenure;
 /// <remarks>
 /// Garbage collection never releases a lease, because work that has only its tokens may still be running. A lease that is not
 /// disposed of is held until the process ends, and then expires. An exit waits briefly for releases that have begun.
+/// An exclusive lease that ends inside a <see cref="TransactionScope"/> stays held until that transaction has ended.
 /// </remarks>
 public partial class Lease : IAsyncDisposable, IDisposable
 {
@@ -14,7 +17,12 @@ public partial class Lease : IAsyncDisposable, IDisposable
 
     private readonly Signal stopping = new();
     private readonly Signal lost;
+    private readonly Grant grant;
     private readonly LeaseHandle handle;
+    private readonly bool isExclusive;
+
+    /// <summary>The transaction of the acquire. The lease may end on a thread that does not see it.</summary>
+    private readonly KeptLeases? origin;
 
     // Guards the fields below it.
     private readonly object gate = new();
@@ -23,18 +31,18 @@ public partial class Lease : IAsyncDisposable, IDisposable
     private Task? ended;
     private Exception? causeAtEnd;
 
-    internal Lease(nint id, LockStore store, LockMember[] members, bool scheduled)
+    internal Lease(Acquisition acquisition, LockStore store)
     {
-        handle = new(id);
+        grant = acquisition.Grant!;
+        handle = grant.Handle;
+        isExclusive = acquisition.Request.IsExclusive;
+        origin = acquisition.Transaction;
         lost = new(stopping);
         Store = store;
-        Members = members;
-        Holdings = Array.AsReadOnly(members.Select(ReadHolding).ToArray());
-        if (scheduled)
-        {
-            Outcome.Check(Native.tenure_client_get_period(handle, out var start, out var end));
-            Period = new(Results.Time((Int128)start * 1000), Results.Time((Int128)end * 1000));
-        }
+        Members = acquisition.Request.Members;
+        Holdings = Array.AsReadOnly(Array.ConvertAll(Members, grant.HoldingOf));
+        Period = acquisition.Request.Schedule is null ? null : grant.Period;
+
         Completions.Start(
             (completion, data) => Native.tenure_client_wait_stopping_async(handle, completion, data), _ => stopping.BeginRaise());
         Completions.Start((completion, data) => Native.tenure_client_wait_lost_async(handle, completion, data), OnEnd);
@@ -150,7 +158,9 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// Stops renewing the lease, and leaves it in the store for the owner of the ticket. After an exception the lease is
     /// unchanged. The call cannot be cancelled, because the ticket would be lost.
     /// </summary>
-    /// <exception cref="UnsupportedFeatureException">This is not a plain exclusive lock on a store with tickets.</exception>
+    /// <exception cref="UnsupportedFeatureException">
+    /// This is not a plain exclusive lock on a store with tickets, or a transaction keeps it.
+    /// </exception>
     /// <exception cref="StoreUnreachableException">The last renewal failed or was not answered.</exception>
     public Task<Ticket> DetachAsync() => Store.Workers.RunAsync(() => Block(Detach), CancellationToken.None);
 
@@ -158,17 +168,22 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// Cancels <see cref="Stopping"/>, releases the lease, and waits for the store for at most 5 s, or the timeout of one request
     /// if that is longer. It does not record a scheduled job.
     /// </summary>
-    /// <returns>Whether the store confirmed the release. If not, the lock may stay taken until its TTL has passed.</returns>
+    /// <returns>
+    /// Whether the store confirmed the release, or a transaction keeps the lease. If not, the lock may stay taken until its TTL has
+    /// passed.
+    /// </returns>
     /// <exception cref="LeaseLostException">The lease was lost, so the work may have overlapped with another holder's.</exception>
     /// <exception cref="ObjectDisposedException">The lease was already released or detached.</exception>
     public Task<bool> ReleaseAsync() => TryEnd(complete: false) ?? Task.FromException<bool>(Ended());
 
     /// <summary>
     /// Records that a scheduled job has succeeded, and then does what <see cref="ReleaseAsync"/> does. A record that fails is
-    /// retried for the longer of 30 s and one TTL, and then its error is thrown. The lease ends in every case.
+    /// retried for the longer of 30 s and one TTL, and then its error is thrown. The lease ends in every case. Inside a
+    /// transaction, the job is recorded after the commit, and a failure of that is logged.
     /// </summary>
     /// <exception cref="LeaseStoppingException">The job was told to stop, so it is not recorded.</exception>
     /// <exception cref="OperationCanceledException">The same, by the token that was passed to <c>RunAsync</c>.</exception>
+    /// <exception cref="TransactionAbortedException">The job's transaction has rolled back, so it is not recorded.</exception>
     /// <inheritdoc cref="ReleaseAsync"/>
     public Task<bool> CompleteAsync() => TryEnd(complete: true) ?? Task.FromException<bool>(Ended());
 
@@ -177,7 +192,7 @@ public partial class Lease : IAsyncDisposable, IDisposable
     public ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        return new(EndOnceAsync(complete: false));
+        return new(TryEnd(complete: false) ?? ended!);
     }
 
     /// <summary>Like <see cref="ReleaseAsync"/>, but blocks this thread, and needs none from the pool.</summary>
@@ -199,7 +214,8 @@ public partial class Lease : IAsyncDisposable, IDisposable
             ended!.Wait();
     }
 
-    internal Task EndOnceAsync(bool complete) => TryEnd(complete) ?? ended!;
+    /// <summary>Ends the lease of <c>RunAsync</c>. The work may have ended on a thread whose scope is another's.</summary>
+    internal Task EndWorkAsync(bool complete) => TryEnd(new Ending(complete, Blocks: false, Ambient: null)) ?? ended!;
 
     /// <summary>Makes the caller's token one more reason to stop.</summary>
     internal CancellationTokenRegistration StopOn(CancellationToken cancellationToken)
@@ -226,12 +242,6 @@ public partial class Lease : IAsyncDisposable, IDisposable
         status == Status.Ok ? status : throw Tally.Add(Outcome.LastError(status).ToException());
 
     private static ObjectDisposedException Ended() => new(nameof(Lease), "The lease was released or detached.");
-
-    private Holding ReadHolding(LockMember member, int index)
-    {
-        Outcome.Check(Native.tenure_client_get_holding(handle, (nuint)index, out var holding));
-        return new(member.Name, holding);
-    }
 
     private OperationCanceledException? GetCancellation() => callersToken.IsCancellationRequested ? new(Stopping) : null;
 
@@ -264,6 +274,9 @@ public partial class Lease : IAsyncDisposable, IDisposable
 
     private Ticket Detach(LeaseHandle lease)
     {
+        if (grant.IsKept)
+            throw new UnsupportedFeatureException("A transaction keeps this lease, so it cannot be detached: acquire it after the transaction.");
+
         Check(Native.tenure_client_detach(lease, out var ticket));
         lock (gate)
             ended ??= Task.CompletedTask;
@@ -272,8 +285,11 @@ public partial class Lease : IAsyncDisposable, IDisposable
         return Ticket.Parse(Results.TakeText(ticket));
     }
 
+    private Task<bool>? TryEnd(bool complete, bool blocking = false) =>
+        HasEnded ? null : TryEnd(new Ending(complete, blocking, isExclusive ? AmbientTransaction.Find() : null));
+
     /// <summary>Begins to end the lease. Returns null if another call has done so.</summary>
-    private Task<bool>? TryEnd(bool complete, bool blocking = false)
+    private Task<bool>? TryEnd(Ending ending)
     {
         var finished = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Task[] calls;
@@ -289,9 +305,9 @@ public partial class Lease : IAsyncDisposable, IDisposable
                 _ = Native.tenure_client_end_job(handle);
             ended = finished.Task;
             calls = [.. blockingCalls];
-            cancellation = complete && Period is not null ? GetCancellation() : null;
+            cancellation = GetCancellation();
         }
-        return EndAsync(complete, cancellation, calls, finished, blocking);
+        return EndAsync(ending, cancellation, calls, finished);
     }
 
     /// <summary>
@@ -310,40 +326,89 @@ public partial class Lease : IAsyncDisposable, IDisposable
         return Waits.ForAsync(Task.WhenAny(stopping.Callbacks), blocking, CallbackTimeoutMs);
     }
 
-    /// <summary>The library learns of a job's cancellation by getting a release in place of the report of a success.</summary>
-    private async Task<bool> EndAsync(bool complete, Exception? cancellation, Task[] calls, TaskCompletionSource finished, bool blocking)
+    /// <summary>
+    /// Leaves the grant to the lease's transactions, and notes whether its release records the job. Returns why it does not.
+    /// </summary>
+    private Exception? Settle(Ending ending, Exception? cancellation)
     {
+        var transactions = isExclusive ? new[] { origin, ending.Ambient }.OfType<KeptLeases>().ToArray() : [];
+        var succeeds = ending.Completes && Period is not null;
+
+        // The library would report a stop signal only at the release, and it does not know of a reused grant's later blocks.
+        var refusal = transactions.Length > 0 || grant.IsKept ? causeAtEnd ?? cancellation : cancellation;
+        if (succeeds && refusal is null)
+            grant.IsDone = true;
+
+        foreach (var transaction in transactions)
+        {
+            var canCommit = transaction.Keep(grant);
+            if (succeeds && !canCommit)
+            {
+                grant.IsDone = false;
+                refusal ??= new TransactionAbortedException("The job does not count as a success, because its transaction has not committed.");
+            }
+        }
+        return succeeds ? refusal : null;
+    }
+
+    private async Task<bool> EndAsync(Ending ending, Exception? cancellation, Task[] calls, TaskCompletionSource finished)
+    {
+        Task<Outcome>? left = null;
         try
         {
-            await StopWorkAsync(blocking).ConfigureAwait(false);
+            var refusal = Settle(ending, cancellation);
+            await StopWorkAsync(ending.Blocks).ConfigureAwait(false);
             foreach (var call in calls)
-                await Waits.ForAsync(call, blocking).ConfigureAwait(false);
+                await Waits.ForAsync(call, ending.Blocks).ConfigureAwait(false);
             if (handle.IsClosed)
                 return false; // A detach was in flight, and succeeded.
-            var ending = new TaskCompletionSource<Outcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-            Completions.Start(
-                (completion, data) => complete && cancellation is null
-                    ? Native.tenure_client_done_async(handle, completion, data)
-                    : Native.tenure_client_release_async(handle, completion, data),
-                result =>
-                {
-                    // A Dispose may be waiting, and the rest of this method may need the pool.
-                    if (result.Status == Status.LeaseLost)
-                        lost.Raise();
-                    ending.SetResult(result);
-                    finished.TrySetResult();
-                });
-            handle.SetHandleAsInvalid();
-            var outcome = await Waits.ResultAsync(ending.Task, blocking).ConfigureAwait(false);
+
+            left = LeaveGrantAsync(finished);
+            var outcome = await Waits.ResultAsync(left, ending.Blocks).ConfigureAwait(false);
             if (outcome.Status is not (Status.Ok or Status.Unconfirmed))
                 throw Tally.Add(outcome.ToException());
-            return cancellation is null ? outcome.Status == Status.Ok : throw cancellation;
+            return refusal is null ? outcome.Status == Status.Ok : throw refusal;
         }
         finally
         {
             Tally.UpdateAll();
-            handle.Dispose();
+
+            // A blocking wait can be interrupted.
+            if (left is null && grant.EndUse())
+                handle.Dispose();
             finished.TrySetResult();
         }
     }
+
+    /// <summary>Releases the grant, unless a transaction keeps it.</summary>
+    private Task<Outcome> LeaveGrantAsync(TaskCompletionSource finished)
+    {
+        var left = new TaskCompletionSource<Outcome>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var knownLoss = grant.GetLoss();
+        if (grant.EndUse())
+            grant.Release(Report);
+        else
+            Report(knownLoss ?? Outcome.Ok);
+        return left.Task;
+
+        void Report(Outcome outcome)
+        {
+            if (outcome.Status == Status.LeaseLost)
+            {
+                lock (gate)
+                    causeAtEnd = Tally.Add(outcome.ToException());
+                lost.Raise();
+            }
+            left.SetResult(outcome);
+
+            // A Dispose may be waiting, and the rest of the ending may need the pool.
+            finished.TrySetResult();
+        }
+    }
+
+    /// <summary>How a lease is ended.</summary>
+    /// <param name="Completes">Whether a scheduled job has succeeded.</param>
+    /// <param name="Blocks">Whether the caller's thread does the waiting.</param>
+    /// <param name="Ambient">The caller's transaction.</param>
+    private readonly record struct Ending(bool Completes, bool Blocks, KeptLeases? Ambient);
 }

@@ -19,9 +19,9 @@ public sealed class LockMember
 
     internal byte[] Bytes { get; }
 
-    private bool IsPermit => mode.Limit != 0;
+    internal bool IsExclusive => mode.Shared == 0 && !IsPermit;
 
-    private bool IsExclusive => mode.Shared == 0 && !IsPermit;
+    private bool IsPermit => mode.Limit != 0;
 
     /// <summary>An exclusive lock, as from <see cref="LockStore.Lock"/>.</summary>
     public static LockMember Exclusive(string name) => new(name, default);
@@ -51,6 +51,8 @@ public sealed class LockMember
         }
         return native;
     }
+
+    internal bool IsSameAs(LockMember other) => Name == other.Name && mode.Equals(other.mode);
 
     /// <summary>Whether this cannot be acquired while the other is held, even if nobody else holds anything.</summary>
     internal bool WaitsFor(LockMember held)

@@ -19,6 +19,9 @@ public sealed record Schedule
     /// <summary>If false, the period is recorded before the run, so a run that fails is not repeated.</summary>
     public bool Retry { get; init; } = true;
 
+    /// <summary>Whether a run counts from its start, whether or not it succeeds.</summary>
+    internal bool IsRecordedFirst => !Retry || native.AtLeastMs != 0;
+
     /// <summary>The job runs until it has succeeded once in each period. Periods count from 1970 in UTC.</summary>
     /// <param name="length">The length of a period, in whole seconds.</param>
     /// <param name="offset">Moves the boundaries later, by whole seconds.</param>
@@ -39,6 +42,17 @@ public sealed record Schedule
 
     internal NativeSchedule ToNative() =>
         native with { Due = Due is null ? 0 : NonZeroSeconds(Due.Value, nameof(Due)), NoRetry = Retry ? 0u : 1u };
+
+    /// <summary>Whether a run that starts now belongs to the period that the earlier schedule has selected.</summary>
+    internal bool Repeats(Schedule earlier, Period period)
+    {
+        if (!native.Equals(earlier.native) || Retry != earlier.Retry)
+            return false;
+
+        var hasOnePeriod = native.End != 0;
+        var due = Due ?? DateTimeOffset.UtcNow;
+        return hasOnePeriod || (period.Start <= due && due < period.End);
+    }
 
     // The library takes 0 for a field that is not set.
     private static long NonZeroSeconds(DateTimeOffset time, [CallerArgumentExpression(nameof(time))] string? name = null) =>

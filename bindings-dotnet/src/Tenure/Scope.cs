@@ -19,7 +19,7 @@ internal static class Scope
         catch (OperationCanceledException) when (lease.Stopping.IsCancellationRequested)
         {
             var cause = lease.GetStopCause();
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.EndWorkAsync(complete: false).ConfigureAwait(false);
             if (cause is TenureException)
                 throw cause;
             cancellationToken.ThrowIfCancellationRequested();
@@ -28,12 +28,12 @@ internal static class Scope
         catch (LeaseStoppingException)
         {
             // This throws if the work ended too late.
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.EndWorkAsync(complete: false).ConfigureAwait(false);
             throw;
         }
         catch
         {
-            await lease.EndOnceAsync(complete: false).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await lease.EndWorkAsync(complete: false).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
         finally
@@ -57,7 +57,7 @@ internal static class Scope
     {
         try
         {
-            await lease.EndOnceAsync(complete: true).ConfigureAwait(false);
+            await lease.EndWorkAsync(complete: true).ConfigureAwait(false);
         }
         catch (LeaseStoppingException) when (lease.GetStopCause() is TenureException)
         {

@@ -2,7 +2,9 @@
 // documents the functions of the same names.
 #pragma once
 
+#include <atomic>
 #include <chrono>
+#include <cstdio>
 #include <cstdlib>
 #include <functional>
 #include <memory>
@@ -45,6 +47,8 @@ struct Leader {
 };
 
 namespace detail {
+
+inline std::atomic_bool has_logger = false;
 
 inline int64_t limit(Timeout timeout)
 {
@@ -105,10 +109,15 @@ public:
             (*static_cast<Write *>(write))(*record);
         };
         require(tenure_client_set_logger(call, &write_, level));
+        detail::has_logger = true;
     }
     Logger(const Logger &) = delete;
     Logger &operator=(const Logger &) = delete;
-    ~Logger() { tenure_client_set_logger(nullptr, nullptr, 0); }
+    ~Logger()
+    {
+        detail::has_logger = false;
+        tenure_client_set_logger(nullptr, nullptr, 0);
+    }
 
 private:
     Write write_;
@@ -292,8 +301,15 @@ public:
 
     Lease(const Lease &) = delete;
     Lease &operator=(const Lease &) = delete;
-    // Also after a release, because this waits for a stop callback that has released the lease.
-    ~Lease() { tenure_client_release(handle_); }
+
+    // A destructor cannot throw. So a loss that no call has thrown goes to the Logger, or else to stderr.
+    ~Lease()
+    {
+        // Also after a release, because this waits for a stop callback that has released the lease.
+        bool is_lost = tenure_client_release(handle_) == TENURE_CLIENT_LEASE_LOST;
+        if (is_lost && !has_thrown_loss_ && !detail::has_logger)
+            std::fprintf(stderr, "tenure: the work may have overlapped with another holder's: %s\n", tenure_client_error_message());
+    }
 
     // The fencing token. Send it with every write.
     uint64_t token() const
@@ -327,13 +343,13 @@ public:
     std::stop_token lost_token() const { return lost_.get_token(); }
 
     // Throws an Error that says why, if the work must stop.
-    void check() const { require(tenure_client_wait_stopping(handle_, 0)); }
+    void check() const { require_held(tenure_client_wait_stopping(handle_, 0)); }
 
     // Returns the time until the deadline, which a session lock does not have. Throws after a loss.
     std::optional<std::chrono::milliseconds> remaining() const
     {
         int64_t remaining = 0;
-        require(tenure_client_held(handle_, &remaining));
+        require_held(tenure_client_held(handle_, &remaining));
         return remaining < 0 ? std::nullopt : std::optional(std::chrono::milliseconds(remaining));
     }
 
@@ -375,6 +391,13 @@ private:
         return converted;
     }
 
+    void require_held(tenure_client_status status) const
+    {
+        if (status == TENURE_CLIENT_LEASE_LOST)
+            has_thrown_loss_ = true;
+        require(status);
+    }
+
     void watch()
     {
         auto stop = [](void *source, tenure_client_status, const char *) {
@@ -386,6 +409,7 @@ private:
 
     tenure_client_lease handle_{};
     std::stop_source stop_, lost_;
+    mutable std::atomic_bool has_thrown_loss_ = false;
 };
 
 // Follows the leader of an election, without campaigning.

@@ -25,9 +25,16 @@ internal sealed class Connection(string url, Action<TenureException>? report = n
     /// <inheritdoc cref="Handle"/>
     public Guarantees Guarantees => Require().Guarantees;
 
-    private string Url => url;
+    /// <summary>It may contain a secret.</summary>
+    public string Url => url;
 
     public bool HasUrlOf(Connection other) => url == other.Url;
+
+    public void ThrowIfDisposed()
+    {
+        if (disposed)
+            throw Disposed();
+    }
 
     /// <summary>Connects on this thread, or throws.</summary>
     public void Open()
@@ -81,8 +88,7 @@ internal sealed class Connection(string url, Action<TenureException>? report = n
     {
         lock (gate)
         {
-            if (disposed)
-                throw Disposed();
+            ThrowIfDisposed();
             if (attempt is not { IsCompleted: false })
                 attempt = worker.RunAsync(() => IsOpen || TryOpen(), CancellationToken.None);
             return attempt;

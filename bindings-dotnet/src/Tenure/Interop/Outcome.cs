@@ -5,6 +5,8 @@ namespace Tenure.Interop;
 /// <summary>A managed copy of the result of a call.</summary>
 internal sealed record Outcome(Status Status, string Message, string? Code, nint Lease = 0, Leader? Leader = null)
 {
+    public static readonly Outcome Ok = new(Status.Ok, "", Code: null);
+
     /// <summary>Throws unless the call succeeded. Call it on the thread of that call, which has the error's details.</summary>
     public static void Check(Status status)
     {

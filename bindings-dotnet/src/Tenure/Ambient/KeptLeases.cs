@@ -1,0 +1,173 @@
+using System.Collections.Concurrent;
+using System.Transactions;
+using Tenure.Interop;
+
+namespace Tenure.Ambient;
+
+/// <summary>The exclusive leases that have ended inside one transaction, and stay held until it ends.</summary>
+internal sealed class KeptLeases
+{
+    private const int MaxListedNames = 16;
+
+    private static readonly ConcurrentDictionary<Transaction, KeptLeases> Open = [];
+
+    [ThreadStatic]
+    private static List<KeptLeases>? decidedOnThisThread;
+
+    private readonly OutcomeWatch? watch;
+
+    // Guards the fields below it.
+    private readonly object gate = new();
+    private readonly HashSet<Grant> grants = [];
+    private readonly Dictionary<LockKey, Grant> byName = [];
+    private bool hasFailed;
+    private volatile bool hasEnded;
+
+    private KeptLeases(Transaction transaction) => watch = new(transaction, FindLoss, Decide, () => End(transaction));
+
+    private KeptLeases()
+    {
+        hasFailed = true;
+        hasEnded = true;
+    }
+
+    /// <summary>Is raised with the request of a kept lease whose block has ended.</summary>
+    public event Action<Request>? Idle;
+
+    /// <summary>Stands for a transaction that has rolled back, and that its scope does not reveal.</summary>
+    public static KeptLeases RolledBack => new();
+
+    /// <summary>
+    /// The transactions that this thread is ending. It runs the application's earlier handlers of <c>TransactionCompleted</c>
+    /// before the release, so they must not wait for it.
+    /// </summary>
+    public static IEnumerable<KeptLeases> Ending => decidedOnThisThread?.Where(leases => !leases.hasEnded) ?? [];
+
+    public NameLimit Limit { get; } = new();
+
+    public static KeptLeases Of(Transaction transaction)
+    {
+        if (Open.TryGetValue(transaction, out var known))
+            return known;
+
+        var created = new KeptLeases(transaction);
+        var leases = Open.GetOrAdd(transaction, created);
+        if (leases == created)
+            created.watch!.Start();
+        return leases;
+    }
+
+    /// <summary>Whether any transaction of this process keeps a lease that blocks the request.</summary>
+    public static bool AnyBlocks(Request request) => Open.Any(open => open.Value.FindBlocker(request) is not null);
+
+    /// <summary>Keeps a grant that is in use, unless the transaction has ended. Returns false if it has failed to commit.</summary>
+    public bool Keep(Grant grant)
+    {
+        watch?.Enlist();
+        lock (gate)
+        {
+            if (!hasEnded && grants.Add(grant))
+            {
+                grant.AddKeeper();
+                grant.Idle += OnIdle;
+                Limit.Add(grant.Request);
+                foreach (var key in grant.Request.Keys)
+                    byName.TryAdd(key, grant);
+            }
+            return !hasFailed;
+        }
+    }
+
+    /// <summary>Returns a kept grant that blocks the request.</summary>
+    public Grant? FindBlocker(Request request)
+    {
+        lock (gate)
+        {
+            var candidates = request.Keys.Select(key => byName.GetValueOrDefault(key)).OfType<Grant>().Distinct();
+            return candidates.FirstOrDefault(grant => request.WaitsFor(grant.Request));
+        }
+    }
+
+    /// <summary>Lists the kept names for an error, or returns null if there are none.</summary>
+    public string? ListNames()
+    {
+        lock (gate)
+        {
+            if (byName.Count == 0)
+                return null;
+            var listed = string.Join(", ", byName.Keys.Take(MaxListedNames).Select(key => $"\"{key.Name}\""));
+            return byName.Count > MaxListedNames ? $"{listed} and {byName.Count - MaxListedNames} more" : listed;
+        }
+    }
+
+    private static Task<Outcome> ReleaseAsync(Grant grant)
+    {
+        var released = new TaskCompletionSource<Outcome>();
+        grant.Release(released.SetResult);
+        return released.Task;
+    }
+
+    private void OnIdle(Request kept) => Idle?.Invoke(kept);
+
+    private LeaseLostException? FindLoss()
+    {
+        lock (gate)
+        {
+            foreach (var grant in grants)
+            {
+                if (grant.GetLoss() is { } loss)
+                    return new($"the transaction kept the lock \"{grant.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
+            }
+            return null;
+        }
+    }
+
+    private void Decide(bool commits)
+    {
+        decidedOnThisThread = [.. Ending, this];
+        if (commits)
+            return;
+
+        lock (gate)
+        {
+            hasFailed = true;
+            foreach (var grant in grants)
+                grant.IsDone = false;
+        }
+    }
+
+    /// <summary>Waits for the releases, so that the locks are free and the periods recorded when the scope has ended.</summary>
+    private void End(Transaction transaction)
+    {
+        Grant[] kept;
+        lock (gate)
+        {
+            hasEnded = true;
+            kept = [.. grants];
+            grants.Clear();
+            byName.Clear();
+        }
+        Open.TryRemove(transaction, out _);
+
+        Dictionary<Grant, Task<Outcome>> releases = [];
+        foreach (var grant in kept)
+        {
+            // A detach that was in flight at the end of the block has closed the handle.
+            if (grant.RemoveKeeper() && !grant.Handle.IsClosed)
+                releases[grant] = ReleaseAsync(grant);
+        }
+
+        foreach (var (grant, release) in releases)
+        {
+            var outcome = release.GetAwaiter().GetResult();
+
+            // An exception would make a transaction that has committed look as if it had not.
+            if (outcome.Status != Status.Ok)
+            {
+                TenureLog.Warn(
+                    "a lock that a transaction kept was lost, or its record or release failed, which does not change the outcome",
+                    new() { ["lock"] = grant.Request.Members[0].Name, ["error"] = outcome.Message });
+            }
+        }
+    }
+}
