@@ -143,14 +143,47 @@ test("an election warns that it ignores a schedule", limit, async () => {
   );
 });
 
-test("a job is recorded even if the signal for its wait has aborted since", limit, async () => {
-  for (const stop of [
-    (_, caller) => caller.abort(new DOMException("timed out", "TimeoutError")),
-    (_, caller) => caller.abort(),
-    (turn, caller) => (caller.abort(), turn.done()),
+/** Each runs `job`, and reports its success. */
+const WAYS_TO_FINISH = [
+  (locks, options, job) => locks.request("job", options, job),
+  (locks, options, job) => locks.requestAll(["job", "data"], options, job),
+  (locks, options, job) => locks.request("job", options, (turn) => job().then(turn.done)),
+  (locks, options, job) => locks.acquire("job", options).then((turn) => job().then(turn.done)),
+  (locks, options, job) => locks.acquireAll(["job", "data"], options).then((turn) => job().then(turn.done)),
+];
+
+test("a job that its request's signal has stopped is not recorded", limit, async () => {
+  for (const run of WAYS_TO_FINISH) {
+    for (const reason of [undefined, null, "SIGTERM"]) {
+      const { store, locks, warnings } = setUp();
+      const shutdown = new AbortController();
+      await run(locks, { ...daily, signal: shutdown.signal }, async () => shutdown.abort(reason));
+
+      assert.equal(store.holders.size, 0);
+      assert.equal(await locks.request("job", daily, Boolean), true);
+      assert.deepEqual(warnings, ['the job "job" was told to stop, so it is not recorded, and may run again']);
+    }
+  }
+});
+
+test("a job that outlasts the timeout of its wait is recorded, and so is not repeated", limit, async () => {
+  for (const run of WAYS_TO_FINISH) {
+    const { locks, warnings, record } = setUp();
+    const wait = new AbortController();
+    await run(locks, { ...daily, signal: wait.signal }, async () => wait.abort(new DOMException("", "TimeoutError")));
+    assert.deepEqual([record(), warnings], [midnight + DAY, []]);
+  }
+});
+
+test("an abort changes nothing after done(), or if the period was recorded before the job", limit, async () => {
+  for (const [options, job] of [
+    [daily, (turn, shutdown) => Promise.all([turn.done(), shutdown.abort()])],
+    [{ ...daily, noRetry: true }, (_, shutdown) => shutdown.abort()],
+    [{ atLeast: DAY, due: midnight }, (_, shutdown) => shutdown.abort()],
   ]) {
-    const [{ locks, warnings, record }, caller] = [setUp(), new AbortController()];
-    await locks.request("job", { ...daily, signal: caller.signal }, (turn) => stop(turn, caller));
+    const { locks, warnings, record } = setUp();
+    const shutdown = new AbortController();
+    await locks.request("job", { ...options, signal: shutdown.signal }, (turn) => job(turn, shutdown));
     assert.deepEqual([record(), warnings], [midnight + DAY, []]);
   }
 });

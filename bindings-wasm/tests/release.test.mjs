@@ -77,14 +77,12 @@ test("a synchronous throw aborts a signal that is read only later", limit, async
   assert.ok(held.signal.aborted);
 });
 
-test("release() gives false for a lease that is gone, and disposal does not throw", limit, async () => {
+test("release() gives false for a lease that is gone", limit, async () => {
   const store = memory();
-  const locks = new LockManager(store);
-  const [released, disposed] = [await locks.acquire("released"), await locks.acquire("disposed")];
+  const lease = await new LockManager(store).acquire("nightly");
   store.holders.clear();
-  assert.equal(await released.release(), false);
-  await disposed[Symbol.asyncDispose]();
-  assert.throws(() => disposed.check(), { reason: "gone" });
+  assert.equal(await lease.release(), false);
+  assert.throws(() => lease.check(), { reason: "gone" });
 });
 
 test("on etcd, a release notices that the key was deleted", limit, async () => {

@@ -2,6 +2,11 @@
 
 const listeners = new WeakMap<AbortSignal, { all: Set<() => void>; dispatch(): void }>();
 
+/** Whether `reason` is that of `AbortSignal.timeout`. */
+export function isTimeout(reason: unknown): boolean {
+  return (reason as Error | null)?.name === "TimeoutError";
+}
+
 /** Calls `listener` when `signal` aborts, or now if it has. Returns a function that removes it. */
 export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal?.aborted) listener();

@@ -78,7 +78,10 @@ export interface ManagerOptions extends LeaseOptions {
 export interface LockOptions extends LeaseOptions {
   /**
    * Cancels the wait, and the check whether a scheduled job is due. The request rejects when it has cleaned up at the
-   * store, or after 1 s. It has no effect once the lease is granted.
+   * store, or after 1 s. It does not end a lease that was granted.
+   *
+   * If it aborts while a scheduled job runs, that job is not recorded as done. A `TimeoutError`, as from
+   * `AbortSignal.timeout`, limits only the wait: limit the job with `atMost`.
    */
   signal?: AbortSignal | undefined;
   /**

@@ -10,6 +10,7 @@ import type { Client } from "./clients.js";
 import { type OpenBlock, runInside } from "./enclosing.js";
 import { FenceTimeoutError, NESTED, about } from "./errors.js";
 import { type Observer, observerOf } from "./observer.js";
+import { refuseCachedReads } from "./orm-caches.js";
 import { FencedQueue, type Place } from "./queue.js";
 
 const NO_CONNECTION =
@@ -157,6 +158,7 @@ export class Call {
 
   async #runBlock(block: Block, transaction: unknown, id: number): Promise<void> {
     this.#place.check();
+    refuseCachedReads(transaction);
     const { pool, settle = (returned: unknown) => returned } = this.#client;
     this.#caller.installed?.add(pool);
 
@@ -166,6 +168,6 @@ export class Call {
 
     const fences = this.#claims.map(({ resource }) => resource);
     const open = { caller: this.#caller, fences, pool, transaction: id, inner: new FencedQueue() };
-    this.#result = await runInside(open, async () => settle(block(transaction)));
+    this.#result = await runInside(open, async () => settle(block(transaction), transaction));
   }
 }

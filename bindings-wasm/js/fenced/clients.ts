@@ -6,6 +6,7 @@ import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
 import { RolledBackError, notingCommit } from "./endings.js";
+import { isMikroOrm } from "./orm-caches.js";
 import {
   type Opening,
   type PgClient,
@@ -30,7 +31,7 @@ export interface Client {
   /** Resolves to the rows, or to an object that has them as `rows`. */
   query(transaction: any, text: string, values: string[]): PromiseLike<unknown>;
   /** Awaits what a block has returned, if the client has its own convention for that. */
-  settle?(returned: unknown): unknown;
+  settle?(returned: unknown, transaction: any): unknown;
   /** Throws if the client is known to be in the application's transaction, without sending anything. */
   refuseOpenTransaction?(): void;
   /** Whether its transactions may run on the one connection that the application's other statements use. */
@@ -56,6 +57,7 @@ export function clientOf(database: any, options: FencedOptions): Client {
   if (has("runTransaction") && has("runQuery")) return custom(database, options);
 
   refuseUnsupported(database);
+  if (isMikroOrm(database)) return mikroOrm(database, options);
   if (has("$queryRawUnsafe")) return prisma(database, options);
   if (isPostgresJs(database)) return postgresJs(database, options);
   if (has("selectFrom") && has("executeQuery")) return kysely(database, options);
@@ -70,8 +72,8 @@ export function clientOf(database: any, options: FencedOptions): Client {
 
   throw new TypeError(
     "fenced() works on PostgreSQL only, and takes a Pool or Client of pg, the `sql` of postgres.js, a client of " +
-      "Prisma, Drizzle, Knex or Kysely, or for any other client { runTransaction(work), runQuery(transaction, text, " +
-      "values) }",
+      "Prisma, Drizzle, Knex, Kysely or MikroORM 6, or for any other client { runTransaction(work), " +
+      "runQuery(transaction, text, values) }",
   );
 }
 
@@ -243,6 +245,34 @@ function knex(db: any, options: FencedOptions): Client {
         return db.transaction(watchedWork, settings && { ...settings });
       }),
     query: (transaction, text, values) => transaction.raw(text.replaceAll(PLACEHOLDER, "?"), values),
+  };
+}
+
+/** Each transaction has a fork of its own, so it starts with an empty identity map, and leaves that of `em` alone. */
+function mikroOrm(em: any, options: FencedOptions): Client {
+  if (em.isInTransaction()) throw alreadyOpen();
+
+  const settings = settingsOf(options);
+  const below = clientOf(em.getKnex(), options);
+  return {
+    pool: below.pool,
+    // Its subscribers run around the commit.
+    isApplicationCode: true,
+    transaction: (work) =>
+      confirmingCommit((watch) => {
+        const watchedWork = async (fork: any) => {
+          watch(await fork.getTransactionContext().client.acquireConnection());
+          await work(fork);
+        };
+        return em.fork({ disableTransactions: false }).transactional(watchedWork, { ...settings });
+      }),
+    query: (fork, text, values) => below.query(fork.getTransactionContext(), text, values),
+    // MikroORM would flush only at the commit, where a failure leaves the outcome in doubt.
+    async settle(returned, fork) {
+      const result = await returned;
+      await fork.flush();
+      return result;
+    },
   };
 }
 

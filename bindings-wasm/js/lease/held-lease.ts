@@ -6,6 +6,7 @@ import { type LeaseTransactions, fencedMethods } from "./hook.js";
 import type { FencedBlock, FencedOptions } from "./types.js";
 import type { DetachStep } from "../generated/types.js";
 import { forgetReleased, stopWithPage } from "./released-leases.js";
+import { leaveScope } from "./scope.js";
 import type { Shared } from "./shared.js";
 import type { Store } from "../base/store.js";
 import type { Event, Instant, Token } from "../base/vocabulary.js";
@@ -94,8 +95,8 @@ export class HeldLease implements AsyncDisposable {
 
   /**
    * Runs `block` in a PostgreSQL transaction that commits only if no later holder of the lock has written. `database`
-   * is a client of pg, postgres.js, Prisma, Drizzle, Knex or Kysely, or `TransactionFunctions`. Only the transaction that
-   * the block gets is fenced, so read the data again in it.
+   * is a client of pg, postgres.js, Prisma, Drizzle, Knex, Kysely or MikroORM, or `TransactionFunctions`. Only the
+   * transaction that the block gets is fenced, so read the data again in it.
    *
    * Before the block, it rejects with `LeaseLostError`, `StaleTokenError` or `FenceTimeoutError`, and with a `TypeError`
    * if a transaction is already open. The block runs at most once, and the call resolves only if it has committed. After
@@ -134,10 +135,12 @@ export class HeldLease implements AsyncDisposable {
     return this.turnstileReleased?.then(() => this.#released.promise) ?? this.#released.promise;
   }
 
-  /** Releases the lease. This does not throw after a loss: call `check()` at the end of the block to find out. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.release();
-    this.workEnded();
+  /**
+   * Waits for an open fenced transaction, and releases the lease. Like `request`, it rejects with `LeaseLostError` if the
+   * lease was lost or the release finds it gone, even if `release` was called before. A second disposal never rejects.
+   */
+  [Symbol.asyncDispose](): Promise<void> {
+    return leaveScope(this);
   }
 
   /** @internal */

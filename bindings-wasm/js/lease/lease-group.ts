@@ -6,6 +6,7 @@ import type { ReadToken } from "../wasm/fence.js";
 import { type LeaseTransactions, fencedMethods } from "./hook.js";
 import type { FencedBlock, FencedOptions } from "./types.js";
 import type { HeldLease } from "./held-lease.js";
+import { leaveScope } from "./scope.js";
 import type { Token } from "../base/vocabulary.js";
 
 /** The leases that hold one name. @internal */
@@ -77,10 +78,9 @@ export abstract class LeaseGroup implements AsyncDisposable {
     return (await Promise.all(this.#leases.map((lease) => lease.release()))).every(Boolean);
   }
 
-  /** Releases everything. This does not throw after a loss: call `check()` at the end of the block to find out. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.release();
-    this.workEnded();
+  /** Releases everything. Like the disposal of a `HeldLease`, it rejects with `LeaseLostError` if anything was lost. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return leaveScope(this);
   }
 
   /** @internal */

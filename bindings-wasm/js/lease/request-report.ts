@@ -1,4 +1,5 @@
 // Tells the `onRequestEnd` hook how one request has ended.
+import { isTimeout } from "../base/abort.js";
 import { clock } from "../runtime/clock.js";
 import { LeaseDeniedError, LeaseLostError } from "../base/errors.js";
 import type { HeldLease } from "./held-lease.js";
@@ -73,7 +74,7 @@ export class RequestReport {
 
   #outcomeOf(error: unknown): Outcome {
     if (this.#signal?.aborted && error === this.#signal.reason) {
-      return (error as Error | null)?.name === "TimeoutError" ? this.atTimeout : "cancelled";
+      return isTimeout(error) ? this.atTimeout : "cancelled";
     }
     if (error instanceof LeaseLostError) return "lost";
     return error instanceof LeaseDeniedError && error.reason === "cancelled" ? "cancelled" : "failed";

@@ -29,13 +29,19 @@ import { refuseGenerator, runUnder } from "./run-under.js";
 import type { Store } from "../base/store.js";
 import { type Warn, warner } from "../stores/self-check.js";
 import { LEASE_OPTIONS, MANAGER_OPTIONS, REQUEST_OPTIONS, warnOfUnknown } from "../base/unknown-options.js";
-import { warnOfUnseenNull } from "../lease/unseen-null.js";
+import { callWithNull } from "../lease/unseen-null.js";
 
 const CAMPAIGN_OPTIONS = [...LEASE_OPTIONS, "signal", "atMost", "ifAvailable", "mode", "steal"];
 
 type IfAvailable = LockOptions & { ifAvailable: true };
 type Waiting = LockOptions & { ifAvailable?: false | undefined };
 type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
+/**
+ * The result of a request with a callback of the type `Given`. One that needs no parameter may not be called with `null`.
+ * `Given` is unknown if the caller names `T`.
+ */
+type Outcome<Lease, Given, T> = Promise<T | (null extends Lease ? NullIfUnseen<Given> : never)>;
+type NullIfUnseen<Given> = unknown extends Given ? null : Given extends () => unknown ? null : never;
 
 type Members = Iterable<string | LockMember>;
 type Mode = "exclusive" | "shared";
@@ -125,30 +131,41 @@ export class LockManager implements AsyncDisposable {
    * `LeaseLostError` as soon as the lease is lost, or if the release finds it gone; `lease.signal` has aborted by then.
    * If `callback` throws, the signal aborts before the release.
    *
+   * With `ifAvailable` or a period, there may be no lease. A callback with a parameter then gets `null`. One without is
+   * not called, nor is a bound or proxied function whose `length` is 0, and the request resolves to `null`.
+   *
    * If a transaction of `lease.fenced` is open, it first waits for that, but not beyond `atMost`. The `LeaseLostError`
    * says how many have committed.
    */
   request<T>(name: string, callback: Callback<HeldLease, T>): Promise<T>;
-  request<T, const Options extends Extended>(
+  request<T, const Options extends Extended, Given = unknown>(
     name: string,
     options: Options,
-    callback: Callback<Granted<Options>, T>,
-  ): Promise<T>;
-  request<T, const Options extends RequestOptions>(
+    callback: Callback<Granted<Options>, T> & Given,
+  ): Outcome<Granted<Options>, Given, T>;
+  request<T, const Options extends RequestOptions, Given = unknown>(
     name: string,
     options: Options & MayExtend<Options>,
-    callback: Callback<Granted<Options>, T>,
-  ): Promise<T>;
-  request<T>(name: string, options: IfAvailable, callback: Callback<HeldLease | null, T>): Promise<T>;
+    callback: Callback<Granted<Options>, T> & Given,
+  ): Outcome<Granted<Options>, Given, T>;
+  request<T, Given = unknown>(
+    name: string,
+    options: IfAvailable,
+    callback: Callback<HeldLease | null, T> & Given,
+  ): Outcome<null, Given, T>;
   request<T>(name: string, options: Waiting, callback: Callback<HeldLease, T>): Promise<T>;
-  request<T>(name: string, options: LockOptions, callback: Callback<HeldLease | null, T>): Promise<T>;
-  async request<T>(name: string, ...rest: [Callback<any, T>] | [RequestOptions, Callback<any, T>]): Promise<T> {
+  request<T, Given = unknown>(
+    name: string,
+    options: LockOptions,
+    callback: Callback<HeldLease | null, T> & Given,
+  ): Outcome<null, Given, T>;
+  async request<T>(name: string, ...rest: [Callback<any, T>] | [RequestOptions, Callback<any, T>]): Promise<T | null> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
     const lease = await this.#reported(name, options, (report) => {
       checkCallback(callback);
       return this.#acquire(name, options, report);
     });
-    if (!lease) warnOfUnseenNull(callback, toName(name), this.#warn);
+    if (!lease) return callWithNull(callback, toName(name), this.#warn);
     return runUnder(lease, options?.signal, callback);
   }
 
@@ -158,19 +175,26 @@ export class LockManager implements AsyncDisposable {
    * A period belongs to the first name.
    */
   requestAll<T>(names: Members, callback: Callback<MultiLease, T>): Promise<T>;
-  requestAll<T>(names: Members, options: MultiJob, callback: Callback<Turn<MultiLease> | null, T>): Promise<T>;
-  requestAll<T, const Options extends MultiOptions & PeriodOptions = MultiOptions & Waiting>(
+  requestAll<T, Given = unknown>(
+    names: Members,
+    options: MultiJob,
+    callback: Callback<Turn<MultiLease> | null, T> & Given,
+  ): Outcome<null, Given, T>;
+  requestAll<T, const Options extends MultiOptions & PeriodOptions = MultiOptions & Waiting, Given = unknown>(
     names: Members,
     options: Options,
-    callback: Callback<MultiLease | OrTurn<Options, MultiLease> | OrBusy<Options>, T>,
-  ): Promise<T>;
-  async requestAll<T>(names: Members, ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]): Promise<T> {
+    callback: Callback<MultiLease | OrTurn<Options, MultiLease> | OrBusy<Options>, T> & Given,
+  ): Outcome<OrTurn<Options, MultiLease> | OrBusy<Options>, Given, T>;
+  async requestAll<T>(
+    names: Members,
+    ...rest: [Callback<any, T>] | [MultiOptions, Callback<any, T>]
+  ): Promise<T | null> {
     const [options, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
     const leases = await this.#reported(undefined, options, (report) => {
       checkCallback(callback);
       return this.#acquireAll(names, options, report);
     });
-    if (!leases) warnOfUnseenNull(callback, undefined, this.#warn);
+    if (!leases) return callWithNull(callback, undefined, this.#warn);
     return runUnder(leases, options?.signal, callback);
   }
 
@@ -223,7 +247,7 @@ export class LockManager implements AsyncDisposable {
 
   /**
    * Acquires the lock and holds it until it is released: `await using lease = await locks.acquire(name)`. Leaving the
-   * block does not throw after a loss, so end it with `lease.check()`.
+   * scope throws `LeaseLostError` if the lease was lost.
    */
   acquire<const Options extends Extended>(name: string, options: Options): Promise<Granted<Options>>;
   acquire<const Options extends RequestOptions>(

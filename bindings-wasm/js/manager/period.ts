@@ -1,4 +1,5 @@
 // Runs a job once per period: sends the requests that the core's `PeriodCheck` asks for, and reports its decision.
+import { isTimeout } from "../base/abort.js";
 import { derivedName } from "../wasm/access.js";
 import type { Acquisition } from "../lease/acquisition.js";
 import { clock } from "../runtime/clock.js";
@@ -26,7 +27,7 @@ export type Turn<Lease = HeldLease> = Lease & {
   readonly period: { readonly start: Date; readonly end: Date };
   /**
    * Records that the job succeeded, and releases the lease. `request` does this when its callback has succeeded. If the
-   * lease's signal has told the job to stop, it warns, and only releases.
+   * lease's signal or the request's has told the job to stop, it warns, and only releases.
    */
   done(): Promise<boolean>;
 };
@@ -120,9 +121,11 @@ export class Period {
   }
 
   #done(lease: Releasable): Promise<boolean> {
-    const { atLeast, noRetry } = this.#options;
+    const { atLeast, noRetry, signal } = this.#options;
     const isRecorded = atLeast !== undefined || noRetry;
-    if (isRecorded || !this.#check.end_job(lease.signal.aborted)) return this.#record(lease);
+    // A timeout limits only the wait. Otherwise every machine would repeat a job that takes longer than that.
+    const isCancelled = Boolean(signal?.aborted) && !isTimeout(signal?.reason);
+    if (isRecorded || !this.#check.end_job(lease.signal.aborted || isCancelled)) return this.#record(lease);
     return (this.#stopping ??= lease.release().finally(() => {
       this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
     }));

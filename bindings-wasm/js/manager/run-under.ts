@@ -11,12 +11,11 @@ export function refuseGenerator(callback: object): void {
 }
 
 /** Runs `callback` under `lease` and releases it, unless `signal` has aborted since the grant. @internal */
-export async function runUnder<Lease extends HeldLease | LeaseGroup | null, T>(
+export async function runUnder<Lease extends HeldLease | LeaseGroup, T>(
   lease: Lease,
   signal: AbortSignal | undefined,
   callback: (lease: Lease) => T | PromiseLike<T>,
 ): Promise<T> {
-  if (!lease) return callback(lease);
   let running: Promise<T> | undefined;
   let result: T;
   try {

@@ -33,9 +33,16 @@ export function kindOf(error: unknown): ErrorKind | undefined {
     if (cause instanceof StaleTokenError || sqlStateOf(cause) === STALE_TOKEN_STATE) return "stale_token";
     if (cause instanceof LeaseLostError) return "lease_lost";
     if (cause instanceof FenceTimeoutError) return "fence_timeout";
+    // `await using` wraps the block's own error in this after a loss, which must not excuse it.
+    if (isSuppressed(cause)) return kindOf(cause.error) && kindOf(cause.suppressed);
     cause = (cause as Error | undefined)?.cause;
   }
   return undefined;
+}
+
+/** Compilers bring their own class for runtimes that lack it. */
+function isSuppressed(error: unknown): error is SuppressedError {
+  return (error as Error | undefined)?.name === "SuppressedError";
 }
 
 /** @internal */

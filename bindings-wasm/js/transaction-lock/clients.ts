@@ -1,4 +1,5 @@
 // Recognises the transaction of the user's database client, and runs statements in it.
+import { isMikroOrm } from "../fenced/orm-caches.js";
 import { OTHER_DATABASE, isForOtherDatabase } from "../fenced/unsupported.js";
 import { wasm } from "../wasm/module.js";
 import { isPgPool } from "../stores/postgres/pool.js";
@@ -14,6 +15,12 @@ export interface Joined {
 
 /** The status of a `pg` client that is in no transaction. */
 const IDLE = "I";
+
+/** Returns the client below MikroORM, whose global `EntityManager` stands for each caller's transaction. @internal */
+export function unwrap(transaction: any): object {
+  if (!isMikroOrm(transaction)) return transaction;
+  return transaction.getTransactionContext() ?? transaction.getKnex();
+}
 
 /** Throws a `TypeError` for a pool, another database and an unknown client. @internal */
 export function join(transaction: any): Joined {
@@ -41,8 +48,8 @@ export function join(transaction: any): Joined {
   if (typeof transaction === "function") return { query: (text) => transaction(text) };
 
   throw new TypeError(
-    "lockTransaction() takes a client of pg after BEGIN, a transaction of postgres.js, Prisma, Drizzle, Knex or " +
-      "Kysely, or for any other client a function that runs a query in its transaction",
+    "lockTransaction() takes a client of pg after BEGIN, a transaction of postgres.js, Prisma, Drizzle, Knex, " +
+      "Kysely, MikroORM 6 or TypeORM, or for any other client a function that runs a query in its transaction",
   );
 }
 

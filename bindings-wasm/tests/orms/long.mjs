@@ -17,7 +17,7 @@ import { DataSource } from "typeorm";
 import { quiet, until } from "../behaviour/helpers.mjs";
 import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
-import { TTL, admin, counter, hasWaiter, inOpenTransaction, managerOf, otherUrl, url } from "../fenced/database.mjs";
+import { TTL, admin, counter, hasWaiter, inOpenTransaction, managerOf, never, otherUrl, url } from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
 import { skipper } from "../skip-time.mjs";
 import { describeTransactionLock } from "../transaction-lock-cases.mjs";
@@ -99,8 +99,8 @@ describeTransactionLock("TypeORM", async (address, size) => {
   const dataSource = await openTypeOrm(address, size);
   return {
     sql: (manager, text) => manager.query(text),
-    inTransaction: (work) => dataSource.transaction((manager) => work((text) => manager.query(text), manager)),
-    db: (text) => dataSource.query(text),
+    inTransaction: (work) => dataSource.transaction((manager) => work(manager, manager)),
+    db: dataSource.manager,
     close: () => dataSource.destroy(),
   };
 });
@@ -200,6 +200,15 @@ test("the error of an after-commit hook is passed on, and the commit is counted"
   await assert.rejects(call, (error) => error === own);
   await lease.release();
   assert.throws(() => lease.check(), { committed: await total(), commitUnknown: false });
+});
+
+test("TypeORM is refused if it caches every query", limit, async (t) => {
+  const dataSource = await new DataSource({ type: "postgres", url, cache: { alwaysEnabled: true } }).initialize();
+  t.after(() => dataSource.destroy());
+  const refusal = { name: "TypeError", message: /turn off TypeORM's cache.alwaysEnabled/ };
+
+  await assert.rejects(managerOf(t).locks.fenced("cached", forTypeOrm(dataSource), never), refusal);
+  await dataSource.transaction((manager) => assert.rejects(lockTransaction(manager, "cached"), refusal));
 });
 
 test("a wrapped TypeORM client renews its leases", limit, async (t) => {

@@ -50,6 +50,30 @@ await locks.request("monthly", { period: { start: new Date(), end: 0 } }, (turn)
 // @ts-expect-error An explicit period may be done too.
 await locks.request("monthly", { period: { start: 0, end: 1_000 } }, (turn) => turn.token);
 
+// A callback that needs no parameter is not called without a lease, and the result is then `null`.
+// @ts-expect-error The lock may be held.
+(await locks.request("nightly", { ifAvailable: true }, () => 1)) satisfies number;
+// @ts-expect-error So it is where only the running program knows.
+(await locks.request("nightly", { ifAvailable: length > 6 }, async () => 1)) satisfies number;
+// @ts-expect-error So it is if the caller names the result's type.
+(await locks.request<number>("nightly", { ifAvailable: true }, () => 1)) satisfies number;
+// @ts-expect-error The period may be done.
+(await locks.request("nightly", { oncePer: 1_000 }, () => 1)) satisfies number;
+// @ts-expect-error There may be no permit.
+(await locks.request("exports", { limit: 4, ifAvailable: true }, () => 1)) satisfies number;
+// @ts-expect-error One of the locks may be held.
+(await locks.requestAll(["a", "b"], { ifAvailable: true }, () => 1)) satisfies number;
+// @ts-expect-error Their period may be done.
+(await locks.requestAll(["a", "b"], { atLeast: 1_000 }, () => 1)) satisfies number;
+(await locks.request("nightly", { oncePer: 1_000 }, async () => 1)) satisfies number | null;
+(await locks.request("nightly", { oncePer: 1_000 }, async (turn) => turn !== null)) satisfies boolean;
+(await locks.request("nightly", { ifAvailable: true }, (lease) => lease !== null)) satisfies boolean;
+(await locks.requestAll(["a", "b"], { ifAvailable: true }, (leases) => leases !== null)) satisfies boolean;
+(await locks.request("nightly", { ttl: 5_000 }, () => 1)) satisfies number;
+(await locks.request<number>("nightly", { ttl: 5_000 }, () => 1)) satisfies number;
+(await locks.request("exports", { limit: 4 }, () => 1)) satisfies number;
+(await locks.requestAll(["a", "b"], { ttl: 5_000 }, () => 1)) satisfies number;
+
 declare const mode: "shared" | "exclusive", ms: number | undefined, any: RequestOptions, plain: LockOptions;
 await locks.request("orders", { mode }, (lease) => (lease.mode === "shared" ? lease.readToken : lease.token));
 await locks.request("orders", any, (lease) => lease?.signal);

@@ -1,4 +1,5 @@
 // What a type checker must infer for the block of `fenced`. It never runs.
+import type { EntityManager } from "@mikro-orm/postgresql";
 import type { NodePgDatabase } from "drizzle-orm/node-postgres";
 import { integer, pgTable } from "drizzle-orm/pg-core";
 import type { Knex } from "knex";
@@ -48,6 +49,11 @@ export async function onOrms(
 
   await leases.fenced(knex, (transaction) => is<Knex.Transaction>()(transaction));
   await leases.fenced(kysely, (transaction) => is<Transaction<Tables>>()(transaction));
+}
+
+export async function onMikroOrm(lease: HeldLease, em: EntityManager): Promise<void> {
+  await lease.fenced(em, (fork) => is<EntityManager>()(fork));
+  await em.fork().transactional((fork) => lockTransaction(fork, "account:7"));
 }
 
 export async function withLocks(locks: LockManager, pool: pg.Pool, options: FencedLockOptions): Promise<void> {

@@ -1,0 +1,34 @@
+// The end of an `await using` scope, which reports a loss as `request` does.
+import type { LeaseTransactions } from "./hook.js";
+
+/** A single lease, or a group. */
+interface Scoped {
+  readonly transactions?: LeaseTransactions;
+  release(): Promise<boolean>;
+  throwIfLost(): void;
+  throwIfGone(): void;
+  workEnded(): void;
+}
+
+const endings = new WeakMap<Scoped, Promise<void>>();
+
+/** Releases `lease`, and rejects if it was lost. A further call only waits for the first. @internal */
+export function leaveScope(lease: Scoped): Promise<void> {
+  const earlier = endings.get(lease);
+  if (earlier) return earlier.catch(() => {});
+
+  const ending = end(lease);
+  endings.set(lease, ending);
+  return ending;
+}
+
+async function end(lease: Scoped): Promise<void> {
+  try {
+    if (lease.transactions) await lease.transactions.close();
+    lease.throwIfLost();
+  } finally {
+    await lease.release();
+    lease.workEnded();
+  }
+  lease.throwIfGone();
+}
