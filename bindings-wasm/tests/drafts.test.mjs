@@ -277,7 +277,83 @@ for (const [choice, choose, result] of [
   });
 }
 
-scenario("the end of a conflict clears the error of a save before it", async (site) => {
+/** Returns Alice's tab, whose draft conflicts with the text of Bob, who has taken over and is still editing. */
+async function conflictWithEditor(site) {
+  const alice = await site.editing();
+  alice.type("a");
+  await site.bobEdits(() => "Bob's", { last: false });
+  await sleep(6_000);
+  assert.deepEqual([alice.summary, alice.state.editor.value], ["start a (conflicts with Bob's)", "bob"]);
+  return alice;
+}
+
+for (const [where, nextTab] of Object.entries({
+  "in that tab": (_site, tab) => tab,
+  "after a reload": (site) => site.leave().then(() => site.open()),
+})) {
+  scenario(`a choice whose turn is refused leaves the conflict, and no later turn saves ${where}`, async (site) => {
+    const before = await conflictWithEditor(site);
+    before.draft.resolve("merged");
+    assert.equal(await before.draft.edit(), false);
+    assert.equal(before.summary, "merged (conflicts with Bob's)");
+
+    const alice = await nextTab(site, before);
+    await sleep(31_000);
+    assert.equal(await alice.draft.edit(), true);
+    await alice.draft.done();
+    assert.deepEqual([alice.summary, site.text], ["merged (conflicts with Bob's)", "Bob's"]);
+  });
+}
+
+scenario("a choice whose turn fails to load leaves the conflict", async (site) => {
+  const alice = await conflictWithEditor(site);
+  site.route = failWith(500);
+  alice.draft.resolve(alice.state.value);
+  assert.equal(await alice.draft.takeOver(), false);
+
+  site.route = undefined;
+  assert.equal(await alice.draft.edit(), true);
+  await alice.draft.done();
+  assert.deepEqual([alice.summary, site.text], ["start a (conflicts with Bob's)", "Bob's"]);
+});
+
+for (const [when, bobsText, summary, stored] of [
+  ["replaces the version that was shown", "Bob's", "start a", "start a"],
+  ["does not replace a newer version", "Bob's newer", "start a (conflicts with Bob's newer)", "Bob's newer"],
+]) {
+  scenario(`a choice that is followed by a take-over ${when}`, async (site) => {
+    const alice = await conflictWithEditor(site);
+    site.text = bobsText;
+    alice.draft.resolve(alice.state.value);
+    assert.equal(alice.summary, "start a (conflicts with Bob's)");
+
+    assert.equal(await alice.draft.takeOver(), true);
+    await alice.draft.done();
+    assert.deepEqual([alice.summary, site.text], [summary, stored]);
+  });
+}
+
+scenario("a choice ends the conflict at once during a turn, but not after its lease has expired", async (site) => {
+  const alice = await conflictWithEditor(site);
+  await alice.draft.takeOver();
+  const { draft, state } = alice;
+  page.freeze(33_000);
+  draft.resolve(state.value);
+  assert.equal(alice.summary, "start a (conflicts with Bob's)");
+
+  await site.bobEdits(() => "Bob's newer");
+  assert.equal(await draft.edit(), true);
+  draft.resolve(state.value);
+  assert.equal(alice.summary, "start a (unsaved)");
+});
+
+scenario("a draft is discarded without a turn", async (site) => {
+  const alice = await conflictWithEditor(site);
+  alice.draft.resolve(alice.state.conflict.value);
+  assert.deepEqual([alice.summary, site.storage.items.size], ["Bob's", 0]);
+});
+
+scenario("a choice in a conflict clears the error of a save before it", async (site) => {
   const alice = await site.editing();
   site.route = toSaves(failWith(500));
   alice.type("a");

@@ -31,6 +31,8 @@ export class Content<Value> {
   #shown: { readonly value: Value } | undefined;
   /** The fingerprints of all stored versions that the present conflict has shown. */
   readonly #theirs = new Set<string>();
+  /** Whether the user has chosen to replace `#conflict`, which takes a turn. */
+  #isChosen = false;
 
   get value(): Value | undefined {
     return this.#own?.value;
@@ -59,15 +61,30 @@ export class Content<Value> {
     this.#own = toVersion(value);
   }
 
-  /** The stored document may have changed again since the user was shown it as `seen`. */
+  /**
+   * Discards the draft, or notes the choice for `applyChoice`. The stored document may have changed again since the user
+   * was shown it as `seen`.
+   */
   resolve(value: Value, seen: { readonly value: Value } | undefined): void {
     const isOutdated = seen !== undefined && fingerprint(seen.value) !== this.#conflict?.print;
     this.change(value);
     if (!this.#conflict) return;
 
-    const isDiscarded = this.#theirs.has(this.#own!.print);
-    if (isDiscarded) this.#own = this.#conflict;
-    if (isDiscarded || !isOutdated) this.#startFrom(this.#conflict);
+    if (this.#theirs.has(this.#own!.print)) {
+      this.#own = this.#conflict;
+      this.#startFrom(this.#conflict);
+    } else {
+      this.#isChosen = !isOutdated;
+    }
+  }
+
+  /** Ends the conflict if the user has chosen to replace that version. Only a turn may call this. */
+  applyChoice(): void {
+    if (this.#isChosen) this.#startFrom(this.#conflict!);
+  }
+
+  forgetChoice(): void {
+    this.#isChosen = false;
   }
 
   /** Replaces everything with a draft from storage, or with nothing. */
@@ -112,6 +129,7 @@ export class Content<Value> {
 
   #setConflict(stored: Version<Value> | undefined): void {
     this.#conflict = stored;
+    this.#isChosen = false;
     this.#shown = stored && { value: stored.value };
     if (stored) this.#theirs.add(stored.print);
     else this.#theirs.clear();

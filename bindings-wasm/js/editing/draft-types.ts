@@ -40,7 +40,7 @@ export interface DraftState<Value> extends Omit<EditingState<Value>, "loaded"> {
   readonly value: Value | undefined;
   /** Whether `value` is not known to be stored. */
   readonly unsaved: boolean;
-  /** Has the stored document, if that has changed under an unsaved `value`. Nothing is saved until `resolve`. */
+  /** Has the stored document, if that has changed under an unsaved `value`. Nothing is saved while it is set. */
   readonly conflict: { readonly value: Value } | undefined;
   /** Why the latest save failed, while `unsaved`. Saves are retried until the turn ends. */
   readonly saveError: Error | undefined;
@@ -56,8 +56,11 @@ export interface EditingDraft<Value = string>
   readonly change: (value: Value) => void;
   /**
    * Ends a conflict that the user has seen. Pass `conflict.value` to discard the draft, or any other value to save it
-   * over that version. If the user decides in a dialog, also pass the `conflict` that it shows as `seen`: a version that
-   * was saved meanwhile then stays a conflict.
+   * over that version. That takes a turn, so outside one, call `edit` or `takeOver` next. If that fails, or loads another
+   * version, the conflict stays and the user must choose again.
+   *
+   * If the user decides in a dialog, also pass the `conflict` that it shows as `seen`: a version that was saved meanwhile
+   * then stays a conflict.
    */
   readonly resolve: (value: Value, seen?: { readonly value: Value }) => void;
   /** Saves, waits for that, and releases. It never rejects: `unsaved` tells whether the save has succeeded. */

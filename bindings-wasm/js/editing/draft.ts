@@ -91,9 +91,13 @@ class Draft<Value> {
   }
 
   resolve(value: Value, seen: { readonly value: Value } | undefined): void {
+    // The lease may have expired in a frozen tab.
+    this.snapshot();
+
     // That save was of the text before the conflict.
     if (this.#content.conflict) this.#saveError = undefined;
     this.#content.resolve(value, seen);
+    if (this.#autosave) this.#content.applyChoice();
     this.#changed();
   }
 
@@ -125,6 +129,8 @@ class Draft<Value> {
     const { status, loaded } = this.#turnState;
 
     if (status !== "viewing") this.#discardView();
+    // The attempt that followed the choice has failed. A later turn may be meant for something else.
+    if (status === "viewing" && before.status !== "viewing") this.#content.forgetChoice();
     if (loaded && loaded !== before.loaded) this.#beginTurn(loaded);
     if (status === "ending" && before.status !== "ending") this.#saveNow();
     if (status !== "editing" && status !== "ending") {
@@ -138,6 +144,7 @@ class Draft<Value> {
     // Another tab may have left a draft since this one was opened.
     this.#receive(stored, true);
     if (this.#restore()) this.#receive(stored, true);
+    this.#content.applyChoice();
 
     this.#saveError = undefined;
     this.#autosave = new Autosave({ needsSave: () => this.#content.needsSave, save: () => this.#save(false) });

@@ -111,8 +111,8 @@ export class DraftSite {
     return new Response(null, { status: 204 });
   }
 
-  /** Bob takes the lock, from its holder if there is one, saves `edit(text)` and releases. */
-  async bobEdits(edit) {
+  /** Bob takes the lock, from its holder if there is one, and saves `edit(text)`. A `last` save releases. */
+  async bobEdits(edit, { last = true } = {}) {
     const ask = async (request) => {
       const body = JSON.stringify({ tenure: 1, id: randomId(), ...request });
       const headers = { User: "bob", "Content-Type": "application/json" };
@@ -124,7 +124,7 @@ export class DraftSite {
 
     const proof = `${granted.token}.${nonce}`;
     const text = await (await this.serve("bob", { proof })).json();
-    const { ok } = await this.serve("bob", { proof, number: 1, value: edit(text), last: true });
+    const { ok } = await this.serve("bob", { proof, number: 1, value: edit(text), last });
     assert.ok(ok);
   }
 }
