@@ -5,13 +5,15 @@ import { Quorum } from "tenure/quorum";
 
 import type { Database } from "./database.js";
 import type { Server } from "./server.js";
-import { END, SECOND } from "./timeline.js";
+import { SECOND } from "./timeline.js";
 import type { Span, Timeline } from "./timeline.js";
 
 const CONFIG = { term: 10 * SECOND, attemptTimeout: 1.5 * SECOND, pollFloor: 2.5 * SECOND, pollCeiling: 3 * SECOND };
 /** The time from reading the balance to writing it, and from there to the next read. */
 const WORK = 1.6 * SECOND;
 const REST = 1.8 * SECOND;
+/** How long a run goes on after a freeze, so that it has the late write and the other client's next one. */
+const AFTERMATH = 5 * SECOND;
 
 export class Client {
   readonly #machine: Lease | Quorum;
@@ -47,7 +49,7 @@ export class Client {
       else {
         const timer = ++this.#timer;
         const until = output.until ?? Infinity;
-        if (until <= END) this.#at(until, () => timer === this.#timer && this.#handle({ kind: "tick" }));
+        if (until < Infinity) this.#at(until, () => timer === this.#timer && this.#handle({ kind: "tick" }));
         return;
       }
     }
@@ -140,6 +142,7 @@ export class Client {
     const { pause, pauseAt } = timeline.settings;
     if (client === "A" && pause > 0 && this.#frozenUntil === 0 && timeline.now >= pauseAt * SECOND) {
       this.#frozenUntil = timeline.begin(client, "frozen").to = timeline.now + pause * SECOND;
+      timeline.end = Math.max(timeline.end, this.#frozenUntil + AFTERMATH);
       timeline.explain(
         "A freezes",
         `A has read the balance ${read} and checked that its lease is valid. Just before it writes, the whole process stops for ${pause} seconds, renewals included.`,

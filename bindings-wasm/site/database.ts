@@ -38,8 +38,10 @@ export class Database {
         `${client}'s write carries token ${token}, but the database has seen token ${error.highest}. It rejects the write, and the balance stays ${before}. That comparison is the fence. It needs no clock.`,
       );
     }
-    timeline.writes.push({ at: timeline.now, outcome, balance: this.balance, missing: this.#deposited - this.balance });
-    if (outcome === "applied" && token < timeline.newestToken) {
+    const isStale = token < timeline.newestToken;
+    const missing = this.#deposited - this.balance;
+    timeline.writes.push({ at: timeline.now, outcome, isStale, balance: this.balance, missing });
+    if (outcome === "applied" && isStale) {
       timeline.explain(
         "A stale write is accepted",
         `${client} no longer holds the lock, but the database does not know that. It accepts the write with token ${token}.`,

@@ -1,5 +1,5 @@
 // Draws a run as a sequence diagram, with time running downwards.
-import { END, LATENCY, SECOND } from "./timeline.js";
+import { LATENCY, SECOND } from "./timeline.js";
 import type { Message, Timeline, Write } from "./timeline.js";
 
 const PIXELS_PER_SECOND = 25;
@@ -26,18 +26,19 @@ export function columns(lanes: string[], width: number): Map<string, number> {
 
 /** Draws what has happened up to `now`. */
 export function draw(svg: SVGElement, timeline: Timeline, x: Map<string, number>, now: number): void {
+  const { end } = timeline;
   const width = svg.clientWidth;
   const xOf = (lane: string): number => x.get(lane) ?? 0;
-  svg.setAttribute("height", String(yOf(END) + 16));
+  svg.setAttribute("height", String(yOf(end) + 16));
   const parts: SVGElement[] = [];
-  for (let time = 0; time <= END; time += 5 * SECOND) {
+  for (let time = 0; time <= end; time += 5 * SECOND) {
     parts.push(shape("line", { class: "grid", x1: AXIS, x2: width, y1: yOf(time), y2: yOf(time) }));
     parts.push(shape("text", { class: "time", x: AXIS - 4, y: yOf(time) + 4 }, `${time / SECOND} s`));
   }
-  for (const at of x.values()) parts.push(shape("line", { class: "lane", x1: at, x2: at, y1: 0, y2: yOf(END) }));
+  for (const at of x.values()) parts.push(shape("line", { class: "lane", x1: at, x2: at, y1: 0, y2: yOf(end) }));
   for (const { lane, kind, from, to } of timeline.spans.filter((span) => span.from <= now)) {
     const half = kind === "frozen" ? 9 : 5;
-    const height = Math.max(yOf(Math.min(to, now, END)) - yOf(from), 4);
+    const height = Math.max(yOf(Math.min(to, now, end)) - yOf(from), 4);
     parts.push(shape("rect", { class: `span ${kind}`, x: xOf(lane) - half, y: yOf(from), width: 2 * half, height }));
     if (kind === "frozen")
       parts.push(shape("text", { class: "note start", x: xOf(lane) + 13, y: yOf(from) + 16 }, "frozen"));
@@ -53,7 +54,7 @@ export function draw(svg: SVGElement, timeline: Timeline, x: Map<string, number>
   }
   parts.push(shape("text", { class: "balance", x: xOf("Database") + 8, y: yOf(0) + 14 }, "0"));
   for (const write of timeline.writes.filter(({ at }) => at <= now)) parts.push(balance(write, xOf("Database") + 8));
-  if (now < END) parts.push(shape("line", { class: "now", x1: AXIS, x2: xOf("Database"), y1: yOf(now), y2: yOf(now) }));
+  if (now < end) parts.push(shape("line", { class: "now", x1: AXIS, x2: xOf("Database"), y1: yOf(now), y2: yOf(now) }));
   svg.replaceChildren(...parts);
 }
 

@@ -3,7 +3,8 @@ import { NARROW, columns, draw, yOf } from "./diagram.js";
 import { run } from "./run.js";
 import { DEFAULTS, PAUSE, PRESETS } from "./settings.js";
 import type { Settings } from "./settings.js";
-import { END, SECOND } from "./timeline.js";
+import { introduction, remedy, verdict } from "./story.js";
+import { SECOND } from "./timeline.js";
 import type { Step } from "./timeline.js";
 
 const TITLES: Record<string, string> = { Store: "Store", A: "A", B: "B", Database: "Balance" };
@@ -29,31 +30,7 @@ function rerun(): void {
   settings = { ...initial, ...Object.fromEntries(values) };
   for (const input of controls) input.parentElement?.querySelector("output")?.replaceChildren(input.value);
   result = run(settings);
-  const introduction = `Two clients, A and B, deposit money into one balance: each reads it, adds to it and writes it back. A lock makes them take turns. ${preset.text}`;
-  steps = [{ at: 0, title: "Two clients, one balance", text: introduction }, ...result.timeline.steps, verdict()];
-}
-
-function verdict(): Step {
-  const { writes } = result.timeline;
-  const { balance = 0, missing = 0 } = writes.at(-1) ?? {};
-  if (missing > 0) {
-    const remedy = settings.fence
-      ? "Checking tokens was not enough here."
-      : "No lock can prevent this alone. The database has to reject a write whose token is older than one it has seen. That is called fencing.";
-    return {
-      at: END,
-      title: `${missing} is lost`,
-      text: `The balance is ${balance}, but the deposits add up to ${balance + missing}. ${remedy}`,
-    };
-  }
-  const reason = writes.some(({ outcome }) => outcome === "rejected")
-    ? "The stale write was rejected, so its client knows that this deposit failed."
-    : "No write came from an old holder.";
-  return {
-    at: END,
-    title: "Nothing is lost",
-    text: `The balance ${balance} contains every accepted deposit. ${reason}`,
-  };
+  steps = [introduction(preset, settings), ...result.timeline.steps, verdict(result.timeline)];
 }
 
 function show(index: number): void {
@@ -63,23 +40,29 @@ function show(index: number): void {
   const isOverview = current === 0;
   const isLast = current === steps.length - 1;
   const damaged = isLast && Boolean(result.timeline.writes.at(-1)?.missing);
+  const focused = document.activeElement;
   byId("count").textContent = `Step ${current + 1} of ${steps.length}${isOverview ? ": the whole run" : ""}`;
   byId("title").textContent = step.title;
   byId("text").textContent = step.text;
   byId("guide").className = damaged ? "bad" : isLast ? "good" : "";
   byId<HTMLButtonElement>("back").disabled = isOverview;
-  const fix = damaged && preset.fix && !settings[preset.fix[0]] ? preset.fix : undefined;
-  byId("next").textContent = fix?.[1] ?? (isLast ? "Start again" : "Next");
+  const fix = damaged ? remedy(settings) : undefined;
+  byId("next").textContent = fix?.label ?? (isLast ? "Start again" : "Next");
   byId("next").onclick = () => {
-    if (fix) byId<HTMLInputElement>(fix[0]).checked = true;
-    if (fix) rerun();
+    if (fix) {
+      byId<HTMLInputElement>(fix.setting).checked = true;
+      rerun();
+    }
     go(isLast ? 0 : current + 1);
   };
+  // A button that is disabled or hidden would drop the keyboard's focus.
+  const isFocusLost = (isOverview && focused === byId("back")) || (isLast && focused === byId("end"));
+  if (isFocusLost) byId("next").focus({ preventScroll: true });
 
   const svg = byId<SVGElement>("diagram");
   const x = columns(result.lanes, svg.clientWidth);
   // Nothing has happened yet at the introduction's own instant, so its diagram would be empty.
-  draw(svg, result.timeline, x, isOverview ? END : step.at);
+  draw(svg, result.timeline, x, isOverview ? result.timeline.end : step.at);
   const headings = [...x].map(([lane, at]) => {
     const heading = Object.assign(document.createElement("b"), {
       className: lane,
@@ -125,8 +108,11 @@ for (const input of controls) {
 }
 byId("abstains").parentElement?.toggleAttribute("hidden", !initial.forgets);
 byId("settings").oninput = () => {
+  const { top } = byId("settings").getBoundingClientRect();
   rerun();
   show(Infinity);
+  // A longer run has a longer diagram, which must not push the control from under the reader's finger.
+  scrollBy({ top: byId("settings").getBoundingClientRect().top - top });
   remember();
 };
 byId("back").onclick = () => go(current - 1);

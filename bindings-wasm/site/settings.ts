@@ -40,18 +40,15 @@ export const DEFAULTS: Settings = {
 
 export interface Preset {
   title: string;
-  /** The first step's text. */
+  /** The first step's text, until the reader changes a setting. */
   text: string;
   settings: Partial<Settings>;
-  /** The setting that prevents the damage, and the label of the button that switches it on. */
-  fix?: ["fence" | "install" | "abstains", string];
 }
 
 export const PAUSE: Preset = {
   title: "A pause",
   text: "In this run, client A freezes at the worst moment, as a process does in a long garbage collection or when its virtual machine is moved.",
   settings: { pause: 15.5 },
-  fix: ["fence", "Run it again with fencing"],
 };
 
 export const PRESETS: Record<string, Preset> = {
@@ -65,18 +62,15 @@ export const PRESETS: Record<string, Preset> = {
     title: "A fast clock",
     text: "In this run, the store's clock is far too fast and client A is cut off from the store. The lease expires there while A has every reason to trust it.",
     settings: { speed: 2.5, cutAt: 6, cut: 24, startB: 6.2 },
-    fix: ["fence", "Run it again with fencing"],
   },
   redlock: {
     title: "A server loses its data",
     text: "In this run, a majority of three servers grants the lock (RedLock), and one of them restarts empty. Two clients get the same token, so even fencing cannot tell them apart.",
     settings: { forgets: true, startB: 5.7, fence: true },
-    fix: ["abstains", "Run it again with that server abstaining"],
   },
   install: {
     title: "A fence raised too late",
     text: "In this run, the database checks tokens, but learns a new holder's token only with its first write. Until then, the old holder can still write.",
     settings: { pause: 13.5, fence: true, install: false },
-    fix: ["install", "Run it again, registering the token first"],
   },
 };

@@ -2,7 +2,6 @@
 import type { Settings } from "./settings.js";
 
 export const SECOND = 1e6;
-export const END = 30 * SECOND;
 /** The time that a message takes. It is long, so that the arrows slope. */
 export const LATENCY = 0.3 * SECOND;
 
@@ -29,6 +28,8 @@ export interface Span {
 export interface Write {
   at: number;
   outcome: "applied" | "damaging" | "rejected";
+  /** Whether a higher token had been granted by then. */
+  isStale: boolean;
   balance: number;
   /** The sum of the accepted deposits that the balance lacks. */
   missing: number;
@@ -43,6 +44,8 @@ export interface Step {
 
 export class Timeline {
   now = 0;
+  /** When the run ends. A freeze may postpone that. */
+  end = 30 * SECOND;
   /** The token of the latest grant. */
   newestToken = 0n;
   readonly messages: Message[] = [];
@@ -61,7 +64,7 @@ export class Timeline {
   }
 
   run(): void {
-    for (let next = this.#tasks.shift(); next && next.at <= END; next = this.#tasks.shift()) {
+    for (let next = this.#tasks.shift(); next && next.at <= this.end; next = this.#tasks.shift()) {
       this.now = next.at;
       next.task();
     }
@@ -74,7 +77,7 @@ export class Timeline {
   }
 
   begin(lane: string, kind: string): Span {
-    const span = { lane, kind, from: this.now, to: END };
+    const span = { lane, kind, from: this.now, to: Infinity };
     this.spans.push(span);
     return span;
   }

@@ -469,6 +469,83 @@ scenario("a second tab does not keep a copy of a draft that the first has contin
   assert.deepEqual([second.summary, site.storage.items.size], ["start a b", 0]);
 });
 
+for (const [when, route, wait] of [
+  ["before its save", undefined, 0],
+  ["while its saves fail", toSaves(failWith(502)), 1_500],
+  ["after the reply to its save was lost", toSaves(loseReply), 1_500],
+]) {
+  scenario(`a tab gives up a draft that another takes over ${when}`, async (site) => {
+    const first = await site.editing();
+    const second = await site.open();
+    await sleep(6_000);
+    const conflicts = [];
+    const stop = first.draft.subscribe(({ conflict }) => conflict && conflicts.push(conflict));
+    site.route = route;
+    first.type("a");
+    await sleep(wait);
+
+    await second.draft.takeOver();
+    site.route = undefined;
+    second.type("b");
+    await second.draft.done();
+    assert.equal(site.asksBeforeLeaving(), false);
+    await sleep(7_000);
+    stop();
+    assert.deepEqual([first.summary, conflicts, site.storage.items.size], ["start a b", [], 0]);
+  });
+}
+
+/** Returns two tabs. The first has typed, and does not know yet that the second has taken over its draft. */
+async function takenOver(site, prepare = () => {}) {
+  const first = await site.editing();
+  const second = await site.open();
+  await sleep(6_000);
+  first.type("a");
+  prepare(first);
+  await second.draft.takeOver();
+  assert.equal(second.summary, "start a (unsaved)");
+  return [first, second];
+}
+
+scenario("a tab keeps what was typed there after another took over its draft", async (site) => {
+  const [first, second] = await takenOver(site);
+  first.type("c");
+  second.type("b");
+  await sleep(7_000);
+  assert.equal(first.summary, "start a c (conflicts with start a b)");
+});
+
+scenario("a tab keeps text that storage lacked when another took over its draft", async (site) => {
+  const [first, second] = await takenOver(site, (tab) => {
+    site.storage.fault = "full";
+    tab.type("c");
+    site.storage.fault = undefined;
+  });
+  second.type("b");
+  await sleep(7_000);
+  assert.equal(first.summary, "start a c (conflicts with start a b)");
+});
+
+scenario("a tab keeps its draft when storage is cleared, also if another tab has shown it", async (site) => {
+  const first = await conflictWithEditor(site);
+  const second = await site.open();
+  assert.equal(second.summary, first.summary);
+
+  site.storage.items.clear();
+  await site.bobEdits(() => "Bob's newer");
+  await second.draft.edit();
+  await sleep(7_000);
+  assert.equal(first.summary, "start a (conflicts with Bob's newer)");
+});
+
+scenario("a draft that is discarded in one tab is gone from the other", async (site) => {
+  const first = await conflictWithEditor(site);
+  const second = await site.open();
+  second.draft.resolve("Bob's");
+  await sleep(7_000);
+  assert.deepEqual([first.summary, site.storage.items.size], ["Bob's", 0]);
+});
+
 for (const fault of ["full", "blocked"]) {
   scenario(`with ${fault} storage it still saves, and asks before unsaved text is left`, async (site) => {
     site.storage.fault = fault;

@@ -95,7 +95,7 @@ test("two users of the example lose no text in a reload, an outage and a take-ov
   await alice.shows("It is your turn");
   isDown = () => true;
   await type(alice, " on Friday.");
-  await alice.shows("Unsaved draft: save() got HTTP status 502");
+  await alice.shows("Unsaved draft. The server is not available.");
   await screenshot(alice, "outage");
   isDown = () => false;
   const first = "Dear team, the office is closed on Friday.";
@@ -161,6 +161,10 @@ test("the example", limit, async (t) => {
     assert.equal(await text(tab), "Dear team, private");
 
     await click(tab, "Discard my draft");
+    await click(tab, "Cancel");
+    assert.equal(await text(tab), "Dear team, private");
+    await click(tab, "Discard my draft");
+    await click(tab, "Yes, discard it");
     assert.deepEqual([await text(tab), await warnsOnLeaving(tab)], [await stored(), false]);
   });
 
@@ -171,6 +175,104 @@ test("the example", limit, async (t) => {
     await evaluate(tab, 'document.querySelector("#edit").onclick()');
     await tab.shows("Somebody else was faster");
   });
+
+  await t.test("says whether the document or the user is unknown", async () => {
+    await tab.send("Page.navigate", { url: `${url}/?id=4` });
+    await tab.shows("There is no such document");
+    assert.doesNotMatch(await evaluate(tab, "document.body.innerText"), /logged in|Take over/);
+
+    await tab.send("Page.navigate", { url: `${url}/?user=Carol` });
+    await tab.shows("You are not logged in");
+  });
+
+  await t.test("fits a small phone", async () => {
+    await tab.send("Emulation.setDeviceMetricsOverride", { width: 320, height: 568, deviceScaleFactor: 1, mobile: true });
+    await reload(tab);
+    await tab.shows("Meeting agenda");
+    assert.equal(await evaluate(tab, "document.documentElement.scrollWidth"), 320);
+  });
+});
+
+/** Starts the example. While `outage.isOn`, Alice can view the document, but can neither begin a turn nor save. */
+async function exampleWithOutage(t) {
+  const outage = { isOn: false };
+  const hasProof = ({ url, headers }) => url === "/docs/1" && Number(headers["content-length"]) > VIEW.body.length;
+  const fails = (request) => outage.isOn && request.headers["x-user"] === "Alice" && hasProof(request);
+  const [url, stored] = await example(t, (request, send) => !fails(request) && send());
+
+  const alice = await open(t, url);
+  await click(alice, "Edit");
+  await alice.shows("It is your turn");
+  return { url, stored, outage, alice };
+}
+
+test("the example asks before it replaces the text of a user who is editing", limit, async (t) => {
+  const { url, stored, outage, alice } = await exampleWithOutage(t);
+  outage.isOn = true;
+  await type(alice, " from Alice");
+  const bob = await open(t, `${url}/?user=Bob`);
+  await takeOver(bob);
+  await type(bob, " from Bob");
+  await alice.shows("Dear team, from Bob");
+  outage.isOn = false;
+
+  await click(alice, "Replace it with my draft");
+  await alice.shows("Bob is editing. End that turn");
+  await click(alice, "Cancel");
+  await reload(alice);
+  await alice.shows("Dear team, from Bob");
+
+  await click(alice, "Replace it with my draft");
+  await type(bob, " again");
+  await alice.shows("Dear team, from Bob again");
+  await click(alice, "Yes, take over");
+  await click(alice, "Done");
+  await alice.shows("Nobody is editing.");
+  assert.deepEqual([await text(alice), await stored()], ["Dear team, from Alice", "Dear team, from Bob again"]);
+
+  await reload(bob);
+  await click(bob, "Edit");
+  await bob.shows("It is your turn");
+  await reload(alice);
+  await alice.shows("Bob is editing.");
+  await click(alice, "Replace it with my draft");
+  await click(alice, "Yes, take over");
+  await until(async () => (await stored()) === "Dear team, from Alice");
+});
+
+test("the example says how to save after a failed Done, and Edit puts the cursor into the text", limit, async (t) => {
+  const { stored, outage, alice } = await exampleWithOutage(t);
+  outage.isOn = true;
+  await alice.send("Input.insertText", { text: " hello" });
+  await click(alice, "Done");
+  await alice.shows("Unsaved draft. Press Edit to save it.");
+  await click(alice, "Edit");
+  await alice.shows("Your turn could not begin. The server is not available.");
+
+  outage.isOn = false;
+  await click(alice, "Edit");
+  await until(async () => (await stored()) === "Dear team, hello");
+});
+
+test("a user's tab of the example follows the one that took over its draft", limit, async (t) => {
+  const { url, stored, alice: first } = await exampleWithOutage(t);
+  await first.send("Network.enable");
+  await first.send("Network.setBlockedURLs", { urls: ["*/docs/1"] });
+  await type(first, " one");
+  await first.shows("Unsaved draft. The server is not available.");
+
+  const second = await first.hide();
+  await second.send("Page.navigate", { url });
+  await becomes(second, 'document.querySelector("#status").textContent.includes("You are editing in another tab")');
+  await takeOver(second);
+  await type(second, " two");
+  await until(async () => (await stored()) === "Dear team, one two");
+
+  await first.send("Network.setBlockedURLs", { urls: [] });
+  await first.resume();
+  await first.shows("You have lost your turn. You are editing in another tab.");
+  await until(async () => (await text(first)) === "Dear team, one two");
+  assert.equal(await evaluate(first, 'document.querySelector("#conflict").hidden'), true);
 });
 
 /** Opens `code` as Alice. A save waits for `doc.gate` before it is verified. */

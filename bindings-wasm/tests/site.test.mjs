@@ -5,6 +5,7 @@ import { env } from "node:process";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
+import { until } from "./behaviour/helpers.mjs";
 import { launch } from "./chromium.mjs";
 
 const limit = { timeout: 60_000 };
@@ -92,3 +93,114 @@ test("a link opens the run at a step or an instant", limit, async () => {
   assert.match((await see("step=2")).steps, /^A gets the lock/);
   assert.match((await see("at=10")).steps, /^A freezes/);
 });
+
+/** Opens the page on a screen of this size, and returns the result of `script`, which runs there. */
+async function inPage(query, script, { width = 1280, height = 800 } = {}) {
+  const page = await browser.open("about:blank");
+  await page.send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 500 });
+  await page.send("Page.navigate", { url: `${pathToFileURL(env.TENURE_SITE)}?${query}` });
+  await until(() => page.call('(() => location.protocol === "file:")').catch(() => false));
+  const seen = await page.call(`(${script})`);
+  await page.close();
+  return seen;
+}
+
+/** Runs in the page. Returns the label of the last step's button, and the text of the step that it leads to. */
+function afterRemedy() {
+  document.getElementById("end").click();
+  const label = document.getElementById("next").textContent;
+  document.getElementById("next").click();
+  return `${label}: ${document.getElementById("text").textContent}`;
+}
+
+for (const [query, expected] of [
+  ["preset=pause", /with fencing: .* In this run, A freezes for 15.5 s\. Fencing is on: /],
+  ["preset=clock", /with fencing: .* cut off .* clock runs at 2.5 times the true rate\. Fencing is on: /],
+  ["preset=redlock", /abstaining: .* In this run, one of three servers restarts empty and abstains\. Fencing is on: /],
+  ["preset=install", /token first: .* Fencing is on: .* registers its token before it reads\.$/],
+  ["preset=reply&pause=15.5", /with fencing: .* reply is lost and A freezes for 15.5 s\. Fencing is on: /],
+]) {
+  test(`"${query}" offers a remedy, and its first step then describes the new run`, limit, async () => {
+    assert.match(await inPage(query, afterRemedy), expected);
+  });
+}
+
+/** Runs in the page. Returns what a reader sees for each length of the freeze. */
+function everyFreeze() {
+  const byId = (id) => document.getElementById(id);
+  const runs = [];
+  for (let pause = 0.5; pause <= 25; pause += 0.5) {
+    byId("pause").value = pause;
+    byId("pause").dispatchEvent(new Event("input", { bubbles: true }));
+    const verdict = `${byId("title").textContent}: ${byId("text").textContent}`;
+    const button = byId("next").textContent;
+    const titles = [];
+    while (!byId("back").disabled) {
+      titles.push(byId("title").textContent);
+      byId("back").click();
+    }
+    runs.push({ pause, verdict, button, titles });
+  }
+  return runs;
+}
+
+test("the verdict agrees with the steps, and a long freeze does not outlast the run", limit, async () => {
+  const runs = await inPage("preset=pause", everyFreeze);
+  for (const { pause, verdict, button, titles } of runs) {
+    const isLost = !verdict.startsWith("Nothing is lost");
+    assert.equal(isLost, titles.includes("A deposit is overwritten"), verdict);
+    assert.equal(isLost, button === "Run it again with fencing", verdict);
+    if (pause >= 15.5) assert.ok(isLost, `nothing is lost after ${pause} s`);
+    if (!isLost) assert.equal(/stale write was accepted/.test(verdict), titles.includes("A stale write is accepted"));
+  }
+  assert.match(runs.find(({ pause }) => pause === 12).verdict, /stale write was accepted.* luck/);
+});
+
+test("with fencing, the write after the latest and longest freeze is rejected", limit, async () => {
+  assert.match((await see("fence=true&pauseAt=25&pause=25")).steps, rejected);
+});
+
+/** Runs in the page. Returns the ID of the focused element after each press of a button that then goes away. */
+function focusAfterPresses() {
+  const press = (id) => {
+    document.getElementById(id).focus();
+    document.getElementById(id).click();
+    return document.activeElement.id;
+  };
+  return [press("back"), press("end")];
+}
+
+test("the keyboard's focus moves to Next from a button that goes away", limit, async () => {
+  assert.deepEqual(await inPage("step=2", focusAfterPresses), ["next", "next"]);
+});
+
+/** Runs in the page. Returns what is hidden on the first screen, and after a change of each control. */
+function hiddenParts() {
+  const byId = (id) => document.getElementById(id);
+  const isShown = (element, depth = element.getBoundingClientRect().height / 2) => {
+    const { left, width, top } = element.getBoundingClientRect();
+    return element.contains(document.elementFromPoint(left + width / 2, top + depth));
+  };
+
+  const hidden = [];
+  if (document.documentElement.scrollWidth > 320) hidden.push("the right edge");
+  if (!isShown(byId("diagram"), 80)) hidden.push("the diagram");
+  if (!isShown(byId("next"))) hidden.push("Next");
+
+  for (const control of document.querySelectorAll("label:not([hidden]) input")) {
+    control.scrollIntoView();
+    const { top } = control.getBoundingClientRect();
+    control.value = control.max;
+    control.click();
+    control.dispatchEvent(new Event("input", { bubbles: true }));
+    if (!isShown(control) || Math.abs(control.getBoundingClientRect().top - top) > 1) hidden.push(control.id);
+    if (!isShown(byId("title"))) hidden.push(`the result of ${control.id}`);
+  }
+  return hidden;
+}
+
+for (const preset of ["pause", "reply", "clock", "redlock", "install"]) {
+  test(`a small phone shows the diagram and Next of "${preset}", and each control's result`, limit, async () => {
+    assert.deepEqual(await inPage(`preset=${preset}`, hiddenParts, { width: 320, height: 568 }), []);
+  });
+}

@@ -1,5 +1,7 @@
 import { editingDraft, editorList, http } from "tenure/http";
 
+import { describe, savingMessage, statusMessage } from "./messages.js";
+
 const { user = "Alice", id = "1" } = Object.fromEntries(new URLSearchParams(location.search));
 const headers = { "X-User": user }; // a session cookie needs no header
 const store = http("/locks", { headers });
@@ -7,43 +9,25 @@ const ui = Object.fromEntries(Array.from(document.querySelectorAll("[id]"), (ele
 const lockOf = (id) => `lock:doc:${id}`;
 const titles = await (await fetch("/docs")).json();
 
-function describe(editor) {
-  if (!editor) return editor === null ? "Nobody is editing" : "";
-  return `${editor.value ?? "Somebody"} is editing`;
-}
-
 // The open document.
-const post = (request, init) =>
-  fetch(`/docs/${id}`, { ...init, method: "POST", headers, body: JSON.stringify(request) });
+async function post(request, init) {
+  const response = await fetch(`/docs/${id}`, { ...init, method: "POST", headers, body: JSON.stringify(request) });
+  if (!response.ok) throw new Error(`HTTP status ${response.status}`, { cause: response });
+  return response;
+}
+
 const draft = editingDraft(store, lockOf(id), { load: post, save: post, storageKey: `draft:${user}:${id}` });
-
-function message({ status, editor, idle, reason, error, pollError }) {
-  if (status === "editing") return idle ? "Your turn ends soon unless you type." : "It is your turn.";
-  if (status !== "viewing") return "One moment…";
-
-  const ended = {
-    lost: "You have lost your turn.",
-    idle: "Your turn has timed out.",
-    busy: "Somebody else was faster.",
-    failed: `Your last attempt failed: ${error?.message}.`,
-  };
-  const now = pollError ? `Error: ${pollError.message}` : describe(editor);
-  return `${ended[reason] ?? ""} ${now && `${now}.`}`;
-}
-
-function savingMessage({ value, unsaved, saveError }) {
-  if (unsaved) return saveError ? `Unsaved draft: ${saveError.message}` : "Unsaved draft";
-  return value === undefined ? "" : "Saved";
-}
 
 function render(state) {
   const { status, editor, idle, reason, value = "", conflict } = state;
   const isViewing = status === "viewing";
+  const hasTurnBegun = status === "editing" && ui.text.readOnly;
 
-  ui.status.textContent = message(state);
+  ui.status.textContent = statusMessage(state);
   ui.status.classList.toggle("alert", idle || (isViewing && ["lost", "idle", "failed"].includes(reason)));
   if (ui.text.value !== value) ui.text.value = value;
   ui.text.readOnly = status !== "editing";
+  if (hasTurnBegun) ui.text.focus();
   ui.saving.value = savingMessage(state);
 
   ui.edit.disabled = !isViewing || Boolean(editor);
@@ -54,31 +38,53 @@ function render(state) {
   ui.theirs.textContent = conflict?.value;
 }
 
-/** The answer applies to the editor whom the question names, even if another has followed. */
-function askToTakeOver() {
-  const { editor } = draft.getSnapshot();
-  ui.warning.textContent = `${describe(editor)}. Taking over ends that turn, and its unsaved text stays in that browser.`;
+function ask(question, answer, onConfirm) {
+  ui.warning.textContent = question;
+  ui.confirm.textContent = answer;
   ui.confirm.onclick = () => {
     ui.question.close();
-    draft.takeOver(editor);
+    onConfirm();
   };
   ui.question.showModal();
 }
 
-ui.user.textContent = user;
-ui.title.textContent = titles[id];
-draft.subscribe(render);
+/** The answer applies to the editor whom the question names, even if another has followed. */
+function askToTakeOver() {
+  const { editor } = draft.getSnapshot();
+  const question = `${describe(editor)}. Taking over ends that turn, and its unsaved text stays in that browser.`;
+  ask(question, "Yes, take over", () => draft.takeOver(editor));
+}
 
+/** Only a turn saves. If this tab does not get one, or a newer text was saved meanwhile, the conflict stays. */
+function replace() {
+  const { status, editor, value, conflict } = draft.getSnapshot();
+  if (status !== "viewing" || !editor?.canTakeOver) {
+    draft.resolve(value);
+    draft.edit();
+    return;
+  }
+
+  ask(`${describe(editor)}. End that turn, and replace the saved text with your draft?`, "Yes, take over", () => {
+    draft.resolve(draft.getSnapshot().value, conflict);
+    draft.takeOver(editor);
+  });
+}
+
+function askToDiscard() {
+  ask("Discard your draft? This cannot be undone.", "Yes, discard it", () => {
+    const { conflict } = draft.getSnapshot();
+    if (conflict) draft.resolve(conflict.value);
+  });
+}
+
+ui.user.textContent = user;
 ui.text.oninput = () => draft.change(ui.text.value);
 ui.edit.onclick = draft.edit;
 ui.done.onclick = draft.done;
 ui.takeOver.onclick = askToTakeOver;
+ui.keep.onclick = replace;
+ui.discard.onclick = askToDiscard;
 ui.cancel.onclick = () => ui.question.close();
-ui.keep.onclick = () => {
-  draft.resolve(ui.text.value);
-  draft.edit(); // only a turn saves, and a conflict usually follows the loss of one
-};
-ui.discard.onclick = () => draft.resolve(draft.getSnapshot().conflict.value);
 
 // The list.
 const list = editorList(store, Object.keys(titles).map(lockOf));
@@ -91,9 +97,23 @@ const cells = Object.entries(titles).map(([id, title]) => {
 
 function renderList() {
   const { editors, pollError } = list.getSnapshot();
-  const latest = { ...editors, [lockOf(id)]: draft.getSnapshot().editor }; // the draft learns of its own steps first
-  for (const [name, cell] of cells) cell.textContent = pollError ? "Unknown" : describe(latest[name]);
+  const { status, editor } = draft.getSnapshot(); // the draft learns of its own steps first
+  const hasTurn = status !== "viewing" && status !== "acquiring";
+  const ofThisDocument = hasTurn ? "You are editing" : describe(editor);
+
+  for (const [name, cell] of cells) {
+    const holder = name === lockOf(id) ? ofThisDocument : describe(editors[name]);
+    cell.textContent = pollError ? "Unknown" : holder;
+  }
 }
 
 list.subscribe(renderList);
-draft.subscribe(renderList);
+if (Object.hasOwn(titles, id)) {
+  ui.title.textContent = titles[id];
+  draft.subscribe(render);
+  draft.subscribe(renderList);
+} else {
+  ui.title.textContent = "There is no such document";
+  ui.status.textContent = "Choose one from the list.";
+  ui.editor.hidden = true;
+}

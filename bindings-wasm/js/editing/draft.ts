@@ -102,7 +102,7 @@ class Draft<Value> {
   }
 
   #changed(): void {
-    this.#writeMirror();
+    this.#claimMirror();
     if (this.#turnState.status === "ending") this.#saveNow();
     else this.#autosave?.afterPause();
 
@@ -145,6 +145,7 @@ class Draft<Value> {
     this.#receive(stored, true);
     if (this.#restore()) this.#receive(stored, true);
     this.#content.applyChoice();
+    this.#claimMirror();
 
     this.#saveError = undefined;
     this.#autosave = new Autosave({ needsSave: () => this.#content.needsSave, save: () => this.#save(false) });
@@ -175,12 +176,19 @@ class Draft<Value> {
   }
 
   #receive(stored: Version<Value>, isFenced: boolean): void {
-    // If the tab that wrote a restored draft has continued it, this copy would be a false conflict.
-    if (this.#mirror?.isSuperseded) this.#content.restore(this.#mirror.restore());
+    // If another tab has continued the draft, this older copy would be a false conflict.
+    if (this.#mirror?.isSuperseded) {
+      this.#content.restore(this.#mirror.restore());
+      this.#saveError = undefined;
+    }
 
     this.#viewError = undefined;
     this.#content.receive(stored, isFenced);
-    if (!this.#content.isModified) this.#writeMirror();
+    if (this.#content.isModified) return;
+
+    // A viewer's load may be out of date, so no other tab gives up its draft because of it.
+    if (isFenced) this.#claimMirror();
+    else this.#writeMirror();
   }
 
   /** Continues a draft from storage, unless this tab has one. Returns whether it did. */
@@ -188,6 +196,10 @@ class Draft<Value> {
     const draft = this.#content.isModified ? undefined : this.#mirror?.restore();
     if (draft) this.#content.restore(draft);
     return draft !== undefined;
+  }
+
+  #claimMirror(): void {
+    this.#mirror?.claim(this.#content.unsaved);
   }
 
   #writeMirror(): void {

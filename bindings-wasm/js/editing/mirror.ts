@@ -5,6 +5,7 @@
 import { entropy, toHex } from "../runtime/entropy.js";
 import { warner } from "../stores/self-check.js";
 import type { Unsaved } from "./content.js";
+import { isContinued, reportContinued, watchContinued } from "./continued.js";
 
 const FORMAT = 1;
 
@@ -26,14 +27,18 @@ export class Mirror<Value> {
     return this.#state === "restored";
   }
 
-  /** Whether storage has this tab's draft now. Another tab may have replaced it, or the application removed it. */
+  /** Whether the draft outlasts this tab: storage has it now, or another tab has continued it. */
   get isCurrent(): boolean {
-    return this.#state !== "behind" && this.#hasEntry() === true;
+    return this.#isContinued || (this.#state !== "behind" && this.#hasEntry() === true);
   }
 
-  /** Whether the draft is a copy of an entry that has since been continued or removed. */
+  /** Whether another tab has continued the draft, or the draft is a copy of an entry that is gone. */
   get isSuperseded(): boolean {
-    return this.isRestored && this.#hasEntry() === false;
+    return this.#isContinued || (this.isRestored && this.#hasEntry() === false);
+  }
+
+  get #isContinued(): boolean {
+    return this.#state !== "behind" && isContinued(this.#id);
   }
 
   /** Returns the draft that was written last, if any, and continues it. */
@@ -47,19 +52,32 @@ export class Mirror<Value> {
     return entry;
   }
 
-  /** Stores this tab's draft, or removes it. */
+  /** Stores or removes the draft after a step of its user's. If it was restored, the tab that wrote it gives it up. */
+  claim(draft: Unsaved<Value> | undefined): void {
+    this.#replace(draft, this.isRestored);
+  }
+
+  /** Stores or removes the draft, but does not bring back one that another tab has continued. */
   write(draft: Unsaved<Value> | undefined): void {
+    if (!draft || !this.#isContinued) this.#replace(draft, false);
+  }
+
+  #replace(draft: Unsaved<Value> | undefined, mustReport: boolean): void {
     if (!draft && this.#id === undefined) return;
     const entry = draft && { id: toHex(entropy()), ...draft };
+    watchContinued();
 
     try {
-      const drafts = this.#read().filter(({ id }) => id !== this.#id);
+      const before = this.#read();
+      const replaced = before.find(({ id }) => id === this.#id);
+      const drafts = before.filter((other) => other !== replaced);
       if (entry) drafts.push(entry);
 
       if (drafts.length === 0) localStorage.removeItem(this.#key);
       else localStorage.setItem(this.#key, JSON.stringify({ tenure: FORMAT, drafts }));
       this.#id = entry?.id;
       this.#state = "written";
+      if (replaced && mustReport) reportContinued(this.#key, replaced.id);
     } catch (error) {
       this.#state = "behind";
       warn(`localStorage cannot keep the draft (${(error as Error).name}), so a reload loses what is not saved`);

@@ -214,9 +214,13 @@ export function guideCases(open, browser) {
     await until(() => bob.getSnapshot().editor);
     assert.equal(await bob.takeOver(), true);
     bob.change(`${LONG}Bob's`);
-    await bob.done();
     assert.equal(await letArrive(), 409);
     await alice.shows("This was saved meanwhile");
+
+    // Bob still has the turn, so this choice comes to nothing.
+    await alice.click("Replace it with my text");
+    await alice.shows("Somebody else has the turn");
+    await bob.done();
 
     await alice.leave(RELOAD);
     await alice.edit();
@@ -230,6 +234,24 @@ export function guideCases(open, browser) {
 
     await alice.click("Replace it with my text");
     await alice.isStored("Alice's");
+  });
+
+  test("a page gives up its unsaved text once another of its user's has continued it", limit, async (t) => {
+    const alice = await editing(t, SHORT);
+    alice.site.gate = () => Promise.reject(new Error("the server is down"));
+    await alice.type("one", 'document.querySelectorAll("button")[1].click()');
+    await alice.isReleased();
+    alice.site.gate = undefined;
+
+    // A frame has its own copy of the package, as a tab does.
+    await alice.run('void document.body.append(Object.assign(document.createElement("iframe"), { src: "/" }))');
+    const tab = { call: (code) => alice.tab.call(`(() => window.frames[0].eval(${JSON.stringify(`(${code})()`)}))`) };
+    const other = new Scene(alice.site, tab, SHORT);
+    await other.shows("your text is not saved");
+    await other.edit();
+    await other.type(" two");
+    await alice.isStored("one two");
+    await until(async () => (await alice.shown()) === "one two", 90);
   });
 
   test("React saves 70 kB and releases when it unmounts", limit, async (t) => {
