@@ -1,5 +1,6 @@
 // What scheduled jobs do on any store: their options, what counts as a success, and failures of the record.
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { test } from "node:test";
 
 import { LockManager, StoreError, memory } from "tenure";
@@ -173,6 +174,39 @@ test("a job that outlasts the timeout of its wait is recorded, and so is not rep
     await run(locks, { ...daily, signal: wait.signal }, async () => wait.abort(new DOMException("", "TimeoutError")));
     assert.deepEqual([record(), warnings], [midnight + DAY, []]);
   }
+});
+
+test("a job that stops at the timeout of its signal is not recorded", limit, async () => {
+  const timeout = new DOMException("", "TimeoutError");
+  for (const run of WAYS_TO_FINISH) {
+    for (const notice of [
+      async (signal) => assert.equal(signal.aborted, true),
+      async (signal) => assert.equal(signal.reason, timeout),
+      (signal) => assert.rejects(async () => signal.throwIfAborted(), timeout),
+    ]) {
+      const { locks, warnings } = setUp();
+      const deadline = new AbortController();
+      await run(locks, { ...daily, signal: deadline.signal }, () => {
+        deadline.abort(timeout);
+        return notice(deadline.signal);
+      });
+      assert.deepEqual([await locks.request("job", daily, Boolean), warnings.length], [true, 1]);
+    }
+  }
+});
+
+test("jobs that share a signal neither count as its readers nor leave a listener on it", limit, async () => {
+  const { locks, warnings } = setUp();
+  const wait = new AbortController();
+  const options = { ...daily, signal: wait.signal };
+  await locks.requestAll(["earlier", "data"], options, () => {});
+  await assert.rejects(locks.request("earlier too", options, () => Promise.reject(new Error("failed"))));
+  assert.deepEqual(getEventListeners(wait.signal, "abort"), []);
+
+  const turns = [await locks.acquire("job", options), await locks.acquire("another", options)];
+  wait.abort(new DOMException("", "TimeoutError"));
+  for (const turn of turns) await turn.done();
+  assert.deepEqual(warnings, []);
 });
 
 test("an abort changes nothing after done(), or if the period was recorded before the job", limit, async () => {

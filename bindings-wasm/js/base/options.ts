@@ -81,7 +81,7 @@ export interface LockOptions extends LeaseOptions {
    * store, or after 1 s. It does not end a lease that was granted.
    *
    * If it aborts while a scheduled job runs, that job is not recorded as done. A `TimeoutError`, as from
-   * `AbortSignal.timeout`, limits only the wait: limit the job with `atMost`.
+   * `AbortSignal.timeout`, counts only if the job then reads the signal. Limit the job with `atMost`.
    */
   signal?: AbortSignal | undefined;
   /**

@@ -88,6 +88,11 @@ export abstract class LeaseGroup implements AsyncDisposable {
     return this.#members;
   }
 
+  /** Resolves when each lease is lost, or its release has ended. @internal */
+  get ended(): Promise<unknown> {
+    return Promise.all(this.#leases.map((lease) => lease.ended));
+  }
+
   /** @internal */
   workEnded(): void {
     for (const lease of this.#leases) lease.workEnded();

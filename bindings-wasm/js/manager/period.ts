@@ -1,5 +1,4 @@
 // Runs a job once per period: sends the requests that the core's `PeriodCheck` asks for, and reports its decision.
-import { isTimeout } from "../base/abort.js";
 import { derivedName } from "../wasm/access.js";
 import type { Acquisition } from "../lease/acquisition.js";
 import { clock } from "../runtime/clock.js";
@@ -8,6 +7,7 @@ import { abortReason, isPermanent, printable } from "../base/errors.js";
 import type { Bindings } from "../generated/glue.js";
 import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "../generated/types.js";
 import type { HeldLease } from "../lease/held-lease.js";
+import { hasStopped, watchForStop } from "./job-stop.js";
 import { instance } from "../wasm/module.js";
 import type { RequestOptions } from "../base/options.js";
 import { unlessAborted, warnEachTime } from "../stores/self-check.js";
@@ -33,7 +33,7 @@ export type Turn<Lease = HeldLease> = Lease & {
 };
 
 /** A single lease, or those of a multi-lock. */
-type Releasable = Pick<HeldLease, "check" | "release" | "signal">;
+type Releasable = Pick<HeldLease, "check" | "ended" | "release" | "signal">;
 
 /** The period in which a job was started. Create it before waiting for the lock. @internal */
 export class Period {
@@ -97,6 +97,7 @@ export class Period {
     try {
       if (!this.#isDue(await this.#drive())) return null;
       lease.check();
+      if (this.#options.signal) void lease.ended.then(watchForStop(this.#options.signal));
       return (turn = Object.assign(lease, { period: this.#bounds, done: () => this.#done(lease) }));
     } finally {
       const released = turn ? undefined : lease.release();
@@ -123,8 +124,7 @@ export class Period {
   #done(lease: Releasable): Promise<boolean> {
     const { atLeast, noRetry, signal } = this.#options;
     const isRecorded = atLeast !== undefined || noRetry;
-    // A timeout limits only the wait. Otherwise every machine would repeat a job that takes longer than that.
-    const isCancelled = Boolean(signal?.aborted) && !isTimeout(signal?.reason);
+    const isCancelled = signal ? hasStopped(signal) : false;
     if (isRecorded || !this.#check.end_job(lease.signal.aborted || isCancelled)) return this.#record(lease);
     return (this.#stopping ??= lease.release().finally(() => {
       this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
