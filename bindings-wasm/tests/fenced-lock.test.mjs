@@ -7,10 +7,22 @@ import pg from "pg";
 import { LeaseLostError, LockManager, TimeLimitError, memory } from "tenure";
 import { Election } from "tenure/election";
 import { lose } from "tenure/testing";
+import { lockTransaction } from "tenure/transaction";
 
 import { deferred, intercepted, until } from "./behaviour/helpers.mjs";
 import { openClient } from "./fenced/clients.mjs";
-import { AT_MOST, counter, hasWaiter, isPending, managerOf, never, otherUrl, url } from "./fenced/database.mjs";
+import {
+  AT_MOST,
+  admin,
+  counter,
+  hasWaiter,
+  inOpenTransaction,
+  isPending,
+  managerOf,
+  never,
+  otherUrl,
+  url,
+} from "./fenced/database.mjs";
 import { skipper } from "./skip-time.mjs";
 
 const limit = { timeout: 120_000 };
@@ -169,6 +181,33 @@ test("a single client is out of its transaction when a loss before the block is 
   assert.equal(client.getTransactionStatus(), "I");
   await call;
 });
+
+test("a single client keeps its next write after a loss during a long wait for the lock", limit, async (t) => {
+  const { locks, store, name, add, total } = await setUp(t);
+  const client = new pg.Client(url);
+  await client.connect();
+  t.after(() => client.end());
+
+  await inOpenTransaction(async (other) => {
+    await lockTransaction(other, name);
+    const waiting = locks.fenced(name, client, never);
+    await untilSlice(3);
+    lose(store, name);
+    await assert.rejects(waiting, LeaseLostError);
+    await Promise.all([add(client), other.query("COMMIT")]);
+  });
+  assert.equal(await total(), 1);
+});
+
+/** Resolves once a call has begun this many waits for a lock. The third for an advisory lock lasts 4 s. */
+function untilSlice(count) {
+  const starts = new Set();
+  return until(async () => {
+    const start = await admin("SELECT query_start::text FROM pg_stat_activity WHERE wait_event_type = 'Lock'");
+    if (start) starts.add(start);
+    return starts.size === count;
+  });
+}
 
 test("atMost before the block is a time limit, and the block never runs", limit, async (t) => {
   const scene = await setUp(t);

@@ -17,6 +17,10 @@ const NO_CONNECTION =
   "timed out waiting for a connection inside another fenced transaction of this lock, which may have the last " +
   "one; they cannot be nested on one database";
 
+/** How long the dialect lets one statement wait for a fence's row, and for the name's advisory lock. */
+const ROW_SLICE: Micros = 1_000_000;
+const MAX_ADVISORY_SLICE: Micros = 16_000_000;
+
 /** @internal */
 export class Call {
   readonly #caller: Caller;
@@ -31,6 +35,7 @@ export class Call {
   #result: unknown;
   /** An error of the client after which the token may or may not be installed. */
   #installError: Thrown | undefined;
+  #hasMetAdvisoryLock = false;
   #hasBlockBegun = false;
   #hasEnded = false;
   #isAbandoned = false;
@@ -58,6 +63,11 @@ export class Call {
 
   get hasBlockBegun(): boolean {
     return this.#hasBlockBegun;
+  }
+
+  /** The longest that the statement in flight waits for another session. */
+  get statementWait(): Micros {
+    return ROW_SLICE + (this.#hasMetAdvisoryLock ? MAX_ADVISORY_SLICE : 0);
   }
 
   /** Whether the outcome of `run` is decided. */
@@ -109,6 +119,7 @@ export class Call {
 
   async #attempt(progress: FencedProgress, block: Block): Promise<Continuation> {
     this.#place.check();
+    this.#hasMetAdvisoryLock = Boolean(progress.advisorySetbacks);
 
     const question = {
       claims: this.#claims,

@@ -21,8 +21,8 @@ import { waitUntil } from "./wait.js";
 
 const PERIOD_OPTIONS = ["oncePer", "offset", "period", "noRetry", "atLeast", "due"] as const;
 
-/** How long a call that has given up waits for the rollback on a single connection. Its statements wait 1 s at most. */
-const ROLLBACK_WAIT: Micros = 2_000_000;
+/** How long a call that has given up waits for the rollback on a single connection, after its statement's own wait. */
+const ROLLBACK_WAIT: Micros = 1_000_000;
 
 const PERIOD =
   "fenced() takes no period, because its record could fail after the commit: call lease.fenced inside request";
@@ -108,7 +108,7 @@ class SoleTransaction {
     call.abandon();
 
     // The application's next statement could otherwise run in the transaction that is about to be rolled back.
-    if (this.#settings.client.mayBeSingle) await waitUntil(clock.now() + ROLLBACK_WAIT, running);
+    if (this.#settings.client.mayBeSingle) await waitUntil(clock.now() + call.statementWait + ROLLBACK_WAIT, running);
     return error;
   }
 
