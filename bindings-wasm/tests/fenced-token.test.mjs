@@ -11,7 +11,16 @@ import { lockTransaction } from "tenure/transaction";
 
 import { deferred, until } from "./behaviour/helpers.mjs";
 import { openClient } from "./fenced/clients.mjs";
-import { counter, hasWaiter, inOpenTransaction, isPending, managerOf, never, otherUrl, url } from "./fenced/database.mjs";
+import {
+  counter,
+  hasWaiter,
+  inOpenTransaction,
+  isPending,
+  managerOf,
+  never,
+  otherUrl,
+  url,
+} from "./fenced/database.mjs";
 import { skipper } from "./skip-time.mjs";
 import { serve } from "./workerd.mjs";
 

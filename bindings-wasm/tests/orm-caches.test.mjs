@@ -1,168 +1,17 @@
-// An ORM's cache never answers a read under the lock: MikroORM's identity map, and caches of every query.
+// An ORM's cache never answers a read under the lock. The long suite has MikroORM 7 and TypeORM.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { EntitySchema, MikroORM, UniqueConstraintViolationException } from "@mikro-orm/postgresql";
+import * as mikroOrm from "@mikro-orm/postgresql";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { lockTransaction } from "tenure/transaction";
 
-import { deferred, until } from "./behaviour/helpers.mjs";
-import { describeFenced } from "./fenced/cases.mjs";
 import { poolOf } from "./fenced/clients.mjs";
-import { admin, hasWaiter, managerOf, never, url } from "./fenced/database.mjs";
-import { blocksOf, evaluate } from "./fenced/guide.mjs";
-import { describeTransactionLock, holding, limit } from "./transaction-lock-cases.mjs";
+import { managerOf, never, url } from "./fenced/database.mjs";
+import { describeMikroOrm } from "./mikro-orm-cases.mjs";
+import { limit } from "./transaction-lock-cases.mjs";
 
-const DEPOSITS = 8;
-const NOT_EMPTY = { name: "TypeError", message: /already has entities.*em\.fork\(\)\.transactional/ };
-
-const properties = { id: { type: "number", primary: true }, balance: { type: "number" } };
-const Account = new EntitySchema({ name: "Account", properties });
-await admin("CREATE TABLE account (id serial PRIMARY KEY, balance integer NOT NULL)");
-
-function open(clientUrl, max, options) {
-  const driverOptions = { log: { warn() {} } };
-  return MikroORM.init({ clientUrl, entities: [Account], pool: { min: 0, max }, driverOptions, ...options });
-}
-
-/** Resolves to the global `EntityManager`. The accounts 7 and 8 are empty. */
-async function connect(t, options) {
-  await admin("TRUNCATE account; INSERT INTO account VALUES (7, 0), (8, 0)");
-  const orm = await open(url, DEPOSITS, options);
-  t.after(() => orm.close());
-  return orm.em;
-}
-
-const balanceOf = (id) => admin(`SELECT balance FROM account WHERE id = ${id}`);
-
-/** Resolves to the `EntityManager` of a request that has loaded the account 7. */
-async function requestOn(em) {
-  const request = em.fork();
-  await request.findOneOrFail(Account, 7);
-  return request;
-}
-
-async function asClient(address, size) {
-  const orm = await open(address, size);
-  return {
-    db: orm.em,
-    sql: (em, text) => em.execute(text),
-    savepoint: (em, work) => em.transactional(work),
-    inTransaction: (work) => orm.em.fork().transactional((em) => work(em, em)),
-    isolation: (isolationLevel) => ({ isolationLevel }),
-    close: () => orm.close(),
-  };
-}
-
-describeFenced("MikroORM", asClient);
-describeTransactionLock("MikroORM", asClient);
-
-const [example] = blocksOf("guide/transaction-lock", "MikroORM");
-const { deposit } = evaluate(example.replace(/^import .*/, ""), ["deposit"], { lockTransaction, Account });
-
-async function addOne(em) {
-  (await em.findOneOrFail(Account, 7)).balance += 1;
-}
-
-const FORMS = {
-  "the guide's transaction lock": (em) => deposit(em, 1),
-  fenced: (em, locks) => locks.fenced("account:7", em, addOne),
-};
-
-for (const [title, form] of Object.entries(FORMS)) {
-  test(`${title} keeps every deposit of requests that have loaded the account`, limit, async (t) => {
-    const em = await connect(t);
-    const { locks } = managerOf(t);
-    const requests = await Promise.all(Array.from({ length: DEPOSITS }, () => requestOn(em)));
-
-    await Promise.all(requests.map((request) => form(request, locks)));
-    await Promise.all(requests.map((request) => request.flush()));
-    assert.equal(await balanceOf(7), DEPOSITS);
-  });
-
-  test(`${title} neither writes, drops nor detaches the request's own changes`, limit, async (t) => {
-    const request = (await connect(t)).fork();
-    const other = await request.findOneOrFail(Account, 8);
-    other.balance += 10;
-
-    await form(request, managerOf(t).locks);
-    assert.equal(await balanceOf(8), 0);
-
-    other.balance += 100;
-    await request.flush();
-    assert.deepEqual([await balanceOf(7), await balanceOf(8)], [1, 110]);
-  });
-}
-
-test("a transaction that has the request's entities is refused", limit, async (t) => {
-  const request = await requestOn(await connect(t));
-  await request.transactional((em) => assert.rejects(lockTransaction(em, "account:7"), NOT_EMPTY));
-
-  const functions = {
-    runTransaction: (work) => request.transactional(work),
-    runQuery: (em, text, values) => em.execute(text.replaceAll(/\$\d/g, "?"), values),
-  };
-  await assert.rejects(managerOf(t).locks.fenced("own functions", functions, never), NOT_EMPTY);
-});
-
-test("a pending change is refused before the wait, and is kept", limit, async (t) => {
-  const em = await connect(t);
-  await holding(t, "account:7");
-
-  await em.fork().transactional(async (fork) => {
-    fork.create(Account, { balance: 5 });
-    await assert.rejects(lockTransaction(fork, "account:7", { ifAvailable: true }), NOT_EMPTY);
-  });
-  assert.equal(await admin("SELECT sum(balance)::int FROM account"), 5);
-});
-
-test("an entity that is loaded beside the lock's wait is refused", limit, async (t) => {
-  const em = await connect(t);
-  const holder = await holding(t, "account:7");
-
-  await em.fork().transactional(async (fork) => {
-    const reading = fork.findOneOrFail(Account, 7);
-    const locking = assert.rejects(lockTransaction(fork, "account:7"), NOT_EMPTY);
-    await Promise.all([locking, reading.then(() => holder.query("COMMIT"))]);
-  });
-});
-
-test("transactions that share the global EntityManager do not queue behind each other", limit, async (t) => {
-  const em = await connect(t);
-  const locked = deferred();
-
-  const first = em.transactional(async () => {
-    await lockTransaction(em, "a");
-    locked.resolve();
-    await until(hasWaiter);
-    await lockTransaction(em, "b", { ifAvailable: true });
-  });
-  await Promise.all([first, locked.promise.then(() => em.transactional(() => lockTransaction(em, "a")))]);
-});
-
-test("a flush that fails is the block's error, and no unknown commit", limit, async (t) => {
-  const em = await connect(t);
-  const { locks } = managerOf(t);
-  const duplicate = locks.fenced("flush", em, (fork) => void fork.create(Account, { id: 7, balance: 1 }));
-  await assert.rejects(duplicate, UniqueConstraintViolationException);
-
-  const invalid = locks.fenced("flush", em, (fork) => void fork.create(Account, { id: 9 }));
-  await assert.rejects(invalid, { name: "ValidationError" });
-});
-
-test("a subscriber's error after the commit is passed on", limit, async (t) => {
-  const own = new Error("the hook's own");
-  const em = await connect(t, { subscribers: [{ afterTransactionCommit: () => Promise.reject(own) }] });
-  await assert.rejects(managerOf(t).locks.fenced("subscriber", em, addOne), (error) => error === own);
-  assert.equal(await balanceOf(7), 1);
-});
-
-test("MikroORM is refused if it caches every query", limit, async (t) => {
-  const em = await connect(t, { resultCache: { global: 60_000 } });
-  for (const form of Object.values(FORMS)) {
-    await assert.rejects(form(em, managerOf(t).locks), { name: "TypeError", message: /resultCache\.global/ });
-  }
-});
+describeMikroOrm("MikroORM 6", mikroOrm, { driverOptions: { log: { warn() {} } } });
 
 test("Drizzle is refused only if it caches every query", limit, async (t) => {
   const pool = poolOf(url, 2);

@@ -6,7 +6,7 @@ import { hasQuery } from "../stores/postgres/database.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { asPg, isPostgresJs } from "../stores/postgres/postgres-js.js";
 import { RolledBackError, notingCommit } from "./endings.js";
-import { isMikroOrm } from "./orm-caches.js";
+import { clientBelow, isMikroOrm } from "./orm-caches.js";
 import {
   type Opening,
   type PgClient,
@@ -16,6 +16,7 @@ import {
   isWatchable,
   listenToErrors,
   onIdleClient,
+  pgConnectionOf,
   pgTransaction,
   refuseOpenTransaction,
 } from "./pg.js";
@@ -72,7 +73,7 @@ export function clientOf(database: any, options: FencedOptions): Client {
 
   throw new TypeError(
     "fenced() works on PostgreSQL only, and takes a Pool or Client of pg, the `sql` of postgres.js, a client of " +
-      "Prisma, Drizzle, Knex, Kysely or MikroORM 6, or for any other client { runTransaction(work), " +
+      "Prisma, Drizzle, Knex, Kysely or MikroORM, or for any other client { runTransaction(work), " +
       "runQuery(transaction, text, values) }",
   );
 }
@@ -253,7 +254,7 @@ function mikroOrm(em: any, options: FencedOptions): Client {
   if (em.isInTransaction()) throw alreadyOpen();
 
   const settings = settingsOf(options);
-  const below = clientOf(em.getKnex(), options);
+  const below = clientOf(clientBelow(em), {});
   return {
     pool: below.pool,
     // Its subscribers run around the commit.
@@ -261,12 +262,12 @@ function mikroOrm(em: any, options: FencedOptions): Client {
     transaction: (work) =>
       confirmingCommit((watch) => {
         const watchedWork = async (fork: any) => {
-          watch(await fork.getTransactionContext().client.acquireConnection());
+          watch(await pgClientBelow(fork));
           await work(fork);
         };
         return em.fork({ disableTransactions: false }).transactional(watchedWork, { ...settings });
       }),
-    query: (fork, text, values) => below.query(fork.getTransactionContext(), text, values),
+    query: (fork, text, values) => below.query(clientBelow(fork), text, values),
     // MikroORM would flush only at the commit, where a failure leaves the outcome in doubt.
     async settle(returned, fork) {
       const result = await returned;
@@ -274,6 +275,13 @@ function mikroOrm(em: any, options: FencedOptions): Client {
       return result;
     },
   };
+}
+
+/** Kysely exposes no client, so the result then has only the connection. */
+async function pgClientBelow(em: any): Promise<any> {
+  const transaction = clientBelow(em);
+  if (transaction.client) return transaction.client.acquireConnection();
+  return { connection: await transaction.getExecutor().provideConnection(pgConnectionOf) };
 }
 
 function kysely(db: any, options: FencedOptions): Client {

@@ -4,9 +4,14 @@ const NOT_EMPTY =
   "MikroORM's EntityManager already has entities, which were loaded or changed without the lock: use " +
   "em.fork().transactional(…), and take every lock before the first query";
 
-/** Whether `client` is an `EntityManager` of MikroORM 6 for an SQL database. @internal */
+/** Whether `client` is an `EntityManager` of MikroORM for an SQL database. @internal */
 export function isMikroOrm(client: any): boolean {
-  return typeof client?.getUnitOfWork === "function" && typeof client.getKnex === "function";
+  return typeof client?.getUnitOfWork === "function" && typeof client.createQueryBuilder === "function";
+}
+
+/** Returns the transaction of `em`, or else its database. They are Knex's in MikroORM 6, and Kysely's in 7. @internal */
+export function clientBelow(em: any): any {
+  return em.getTransactionContext() ?? em.getKnex?.() ?? em.getKysely();
 }
 
 /**

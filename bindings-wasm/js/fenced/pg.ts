@@ -229,7 +229,8 @@ export async function catchErrorsBehind(kysely: KyselyConnection): Promise<() =>
   };
 }
 
-async function pgConnectionOf(kysely: KyselyConnection): Promise<PgConnection | undefined> {
+/** Resolves to the connection of the `pg` client behind `kysely`, if there is one. @internal */
+export async function pgConnectionOf(kysely: KyselyConnection): Promise<PgConnection | undefined> {
   // Another dialect's connection may send whatever it is given.
   if (kysely.constructor.name !== "PostgresConnection") return undefined;
 

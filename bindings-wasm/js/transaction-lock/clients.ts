@@ -1,5 +1,5 @@
 // Recognises the transaction of the user's database client, and runs statements in it.
-import { isMikroOrm } from "../fenced/orm-caches.js";
+import { clientBelow, isMikroOrm } from "../fenced/orm-caches.js";
 import { OTHER_DATABASE, isForOtherDatabase } from "../fenced/unsupported.js";
 import { wasm } from "../wasm/module.js";
 import { isPgPool } from "../stores/postgres/pool.js";
@@ -18,8 +18,7 @@ const IDLE = "I";
 
 /** Returns the client below MikroORM, whose global `EntityManager` stands for each caller's transaction. @internal */
 export function unwrap(transaction: any): object {
-  if (!isMikroOrm(transaction)) return transaction;
-  return transaction.getTransactionContext() ?? transaction.getKnex();
+  return isMikroOrm(transaction) ? clientBelow(transaction) : transaction;
 }
 
 /** Throws a `TypeError` for a pool, another database and an unknown client. @internal */
@@ -49,7 +48,7 @@ export function join(transaction: any): Joined {
 
   throw new TypeError(
     "lockTransaction() takes a client of pg after BEGIN, a transaction of postgres.js, Prisma, Drizzle, Knex, " +
-      "Kysely, MikroORM 6 or TypeORM, or for any other client a function that runs a query in its transaction",
+      "Kysely, MikroORM or TypeORM, or for any other client a function that runs a query in its transaction",
   );
 }
 

@@ -14,7 +14,7 @@ import { queueOf } from "./queue.js";
  * tables. Read the data after this call. A rollback to an earlier savepoint releases the lock.
  *
  * `transaction` is a client of `pg` after `BEGIN`; a transaction of postgres.js, Prisma, Drizzle, Knex or Kysely; the
- * `EntityManager` of a transaction of MikroORM 6 or TypeORM; or a function that runs a query in the transaction and
+ * `EntityManager` of a transaction of MikroORM or TypeORM; or a function that runs a query in the transaction and
  * resolves to its rows.
  *
  * It resolves only with the lock. After a `LeaseDeniedError` or an abort, the transaction is still usable. The session's

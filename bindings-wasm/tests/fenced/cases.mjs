@@ -7,7 +7,16 @@ import { LockManager, fenced, memory, postgres } from "tenure";
 import { lockTransaction } from "tenure/transaction";
 
 import { deferred, quiet, until } from "../behaviour/helpers.mjs";
-import { counter, hasWaiter, inOpenTransaction, never, pooledUrl, standIn, url, withLockedFenceTable } from "./database.mjs";
+import {
+  counter,
+  hasWaiter,
+  inOpenTransaction,
+  never,
+  pooledUrl,
+  standIn,
+  url,
+  withLockedFenceTable,
+} from "./database.mjs";
 import { OUTCOMES, lostBeforeConnection, sixteenLongBlocks } from "./outcomes.mjs";
 
 const limit = { timeout: 120_000 };

@@ -8,6 +8,7 @@ import { execPath } from "node:process";
 import { test } from "node:test";
 import { promisify } from "node:util";
 
+import * as mikroOrm from "@mikro-orm/postgresql";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { Sequelize } from "sequelize";
 import { LockManager, postgres } from "tenure";
@@ -17,8 +18,19 @@ import { DataSource } from "typeorm";
 import { quiet, until } from "../behaviour/helpers.mjs";
 import { describeFenced } from "../fenced/cases.mjs";
 import { savepointWith } from "../fenced/clients.mjs";
-import { TTL, admin, counter, hasWaiter, inOpenTransaction, managerOf, never, otherUrl, url } from "../fenced/database.mjs";
+import {
+  TTL,
+  admin,
+  counter,
+  hasWaiter,
+  inOpenTransaction,
+  managerOf,
+  never,
+  otherUrl,
+  url,
+} from "../fenced/database.mjs";
 import { blocksOf, evaluate } from "../fenced/guide.mjs";
+import { describeMikroOrm } from "../mikro-orm-cases.mjs";
 import { skipper } from "../skip-time.mjs";
 import { describeTransactionLock } from "../transaction-lock-cases.mjs";
 
@@ -94,6 +106,8 @@ describeFenced("Sequelize", (address, max) => {
 });
 
 describeTransactionLock("Prisma", openPrisma);
+
+describeMikroOrm("MikroORM 7", mikroOrm);
 
 describeTransactionLock("TypeORM", async (address, size) => {
   const dataSource = await openTypeOrm(address, size);

@@ -1,4 +1,5 @@
 // What a type checker must infer for the block of `fenced`. It never runs.
+import type { EntityManager as MikroOrmManager } from "@mikro-orm/postgresql";
 import type { PrismaClient } from "@prisma/client";
 import type { HeldLease, LockManager, TransactionFunctions } from "tenure";
 import type { DataSource, EntityManager } from "typeorm";
@@ -21,4 +22,8 @@ export function onTypeOrm(lease: HeldLease, dataSource: DataSource): Promise<num
     runQuery: (manager, text, values) => manager.query(text, values),
   };
   return lease.fenced(functions, (manager) => manager.count("counters"));
+}
+
+export function onMikroOrm(lease: HeldLease, em: MikroOrmManager): Promise<MikroOrmManager> {
+  return lease.fenced(em, (fork) => fork);
 }
