@@ -4,7 +4,7 @@
 //! exclude each other. While it is busy, a call alternates between two kinds of transaction:
 //!
 //! 1. The check locks the fence's row, and only *tries* the advisory lock. So a stale holder is
-//!    rejected whoever has that lock.
+//!    rejected even while another session has that lock.
 //! 2. The check *waits* for the advisory lock, and then locks the row. So it does not keep the lock's
 //!    holder from installing a token, and it compares the token that is current after the wait.
 
