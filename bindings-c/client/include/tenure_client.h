@@ -716,6 +716,12 @@ tenure_client_status tenure_client_release_ticket(tenure_client_store store, con
 // Writes the fencing token of the ticket's lease. Nothing is sent to the store.
 tenure_client_status tenure_client_ticket_token(const char *ticket, uint64_t *token);
 
+// Writes the name of the ticket's lock, followed by a NUL. Free it with free(). Nothing is sent to the
+// store.
+tenure_client_status tenure_client_ticket_name(const char *ticket,
+                                               char **name,
+                                               size_t *name_length);
+
 // The asynchronous form of tenure_client_acquire_all(), or with a `schedule` that is not NULL, of
 // tenure_client_acquire_scheduled(). A wait that is cancelled just after its grant still succeeds.
 tenure_client_status tenure_client_acquire_async(tenure_client_store store,

@@ -106,6 +106,31 @@ pub unsafe extern "C" fn tenure_client_ticket_token(
     })
 }
 
+/// Writes the name of the ticket's lock, followed by a NUL. Free it with free(). Nothing is sent to the
+/// store.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_client_ticket_name(
+    ticket: *const c_char,
+    name: *mut *mut c_char,
+    name_length: *mut usize,
+) -> tenure_client_status {
+    call(|| {
+        // SAFETY: the header requires valid pointers.
+        let (output, length, ticket) = unsafe {
+            (
+                Output::handle("name", name)?,
+                Output::new("name_length", name_length)?,
+                parse(ticket)?,
+            )
+        };
+
+        let name = ticket.name().as_bytes();
+        output.write(allocate(name)?);
+        length.write(name.len());
+        Ok(())
+    })
+}
+
 /// # Safety
 ///
 /// The same as for [`text`].
