@@ -1,3 +1,4 @@
+using Tenure.Ambient;
 using Tenure.Interop;
 
 namespace Tenure;
@@ -5,7 +6,7 @@ namespace Tenure;
 /// <summary>
 /// A lease of the library. One <see cref="Lease"/> at a time uses it, and transactions may keep it. The last of them releases it.
 /// </summary>
-internal sealed class Grant
+internal sealed class Grant : IKept
 {
     private readonly Dictionary<string, Holding> holdings = [];
 
@@ -54,7 +55,6 @@ internal sealed class Grant
 
     public Holding HoldingOf(LockMember member) => holdings[member.Name];
 
-    /// <summary>Reads the clock, and returns the error if the lease is lost.</summary>
     public Outcome? GetLoss()
     {
         try
@@ -101,14 +101,22 @@ internal sealed class Grant
             keepers++;
     }
 
-    /// <summary>Returns whether the caller must release the grant.</summary>
-    public bool RemoveKeeper()
+    public Task<Outcome>? Leave()
     {
         lock (gate)
         {
             keepers--;
-            return keepers == 0 && !isInUse;
+            if (keepers > 0 || isInUse)
+                return null;
         }
+
+        // A detach that was in flight at the end of the block has closed the handle.
+        if (Handle.IsClosed)
+            return null;
+
+        var released = new TaskCompletionSource<Outcome>();
+        Release(released.SetResult);
+        return released.Task;
     }
 
     /// <summary>Begins the release. The handler follows the rules of <see cref="Completions.Start"/>.</summary>

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Tenure.Ambient;
 using Tenure.Interop;
 
 namespace Tenure;
@@ -154,10 +155,13 @@ public sealed class LockStore : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Releases a ticket's lease, and never a later holder's.</summary>
+    /// <remarks>Inside a <c>TransactionScope</c>, it extends the lease by its TTL, and releases it when the transaction ends.</remarks>
     /// <exception cref="LeaseLostException">The lease had ended, so the work may have overlapped with another's.</exception>
     public Task ReleaseAsync(Ticket ticket, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(ticket);
+        if (AmbientTransaction.Find() is { } transaction)
+            return Workers.RunAsync(() => transaction.KeepOrRelease(new(Connection, ticket)).OrThrow(cancellationToken), cancellationToken);
         return Workers.CheckAsync(() => Native.tenure_client_release_ticket(Handle, ticket.Expose()), cancellationToken);
     }
 

@@ -63,9 +63,11 @@ internal sealed class Requester(Request request, LockOptions? options)
     /// <summary>Returns null if no kept lease is in the way, or if another block is using it.</summary>
     private Acquisition? FromTransaction(KeptLeases[] enclosing)
     {
-        if (enclosing.Select(leases => leases.FindBlocker(request)).FirstOrDefault(grant => grant is not null) is not { } kept)
+        if (enclosing.Select(leases => leases.FindBlocker(request)).FirstOrDefault(found => found is not null) is not { } blocker)
             return null;
         request.Connection.ThrowIfDisposed();
+        if (blocker is not Grant kept)
+            return new(Reuse.OfTicket, request);
         if (Reuse.Refuse(request, kept) is { } refusal)
             return new(refusal, request);
         if (!kept.TryUse())

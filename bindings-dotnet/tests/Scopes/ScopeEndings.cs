@@ -83,6 +83,43 @@ internal static class ScopeEndings
         }
     }
 
+    [Test(StoreKind.Redis)]
+    private static async Task AReleasedTicketIsKept(Sandbox box)
+    {
+        var ticket = await (await box.Take("a")).DetachAsync();
+        using (Flowing())
+        {
+            var waiting = box.Store.Lock("a", LongTtl).AcquireAsync(Timeout.InfiniteTimeSpan);
+            await box.Store.ReleaseAsync(ticket);
+            That(box.IsTaken("a"));
+            await ThrowsAsync<LockBusyException>(() => waiting, "keeps \"a\"");
+            await ThrowsAsync<LeaseLostException>(() => box.Store.ReleaseAsync(ticket));
+        }
+        That(!box.IsTaken("a"));
+
+        using (Flowing())
+            await ThrowsAsync<LeaseLostException>(() => box.Store.ReleaseAsync(ticket));
+
+        var late = await (await box.Take("a")).DetachAsync();
+        using (Flowing())
+        {
+            Transaction.Current!.Rollback();
+            await box.Store.ReleaseAsync(late);
+            That(!box.IsTaken("a"));
+        }
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task AKeptTicketThatExpiresRollsTheTransactionBack(Sandbox box)
+    {
+        var ticket = await (await box.Take("a", new() { Ttl = Seconds(10) })).DetachAsync();
+        var scope = Flowing();
+        await box.Store.ReleaseAsync(ticket);
+        await Eventually(async () => !await box.IsHeld("a"));
+        scope.Complete();
+        That(Throws<TransactionAbortedException>(scope.Dispose).InnerException is LeaseLostException);
+    }
+
     [Test]
     private static async Task ReadersAndPermitsAreNotKept(Sandbox box)
     {
@@ -234,6 +271,27 @@ internal static class ScopeEndings
         }
         dependent.Complete();
         await ThrowsAsync<TransactionAbortedException>(() => commit);
+    }
+
+    [Test(StoreKind.Folder)]
+    private static async Task ALossRollsBackIfTheFirstRequestWasInADependentTransaction(Sandbox box)
+    {
+        var scope = Flowing();
+        using (var dependent = Transaction.Current!.DependentClone(DependentCloneOption.BlockCommitUntilComplete))
+        {
+            using (var inner = new TransactionScope(dependent, TransactionScopeAsyncFlowOption.Enabled))
+            {
+                await PassThrough(box.Store.ReadLock("reader", LongTtl));
+                inner.Complete();
+            }
+            dependent.Complete();
+        }
+
+        var lease = await box.Take("lost", LongTtl with { AtMost = Seconds(1) });
+        await Eventually(() => !lease.IsHeld);
+        Throws<LeaseLostException>(lease.Dispose);
+        scope.Complete();
+        Throws<TransactionAbortedException>(scope.Dispose);
     }
 
     [Test(StoreKind.Redis)]

@@ -18,8 +18,8 @@ internal sealed class KeptLeases
 
     // Guards the fields below it.
     private readonly object gate = new();
-    private readonly HashSet<Grant> grants = [];
-    private readonly Dictionary<LockKey, Grant> byName = [];
+    private readonly HashSet<IKept> leases = [];
+    private readonly Dictionary<LockKey, IKept> byName = [];
     private bool hasFailed;
     private volatile bool hasEnded;
 
@@ -41,7 +41,7 @@ internal sealed class KeptLeases
     /// The transactions that this thread is ending. It runs the application's earlier handlers of <c>TransactionCompleted</c>
     /// before the release, so they must not wait for it.
     /// </summary>
-    public static IEnumerable<KeptLeases> Ending => decidedOnThisThread?.Where(leases => !leases.hasEnded) ?? [];
+    public static IEnumerable<KeptLeases> Ending => decidedOnThisThread?.Where(decided => !decided.hasEnded) ?? [];
 
     public NameLimit Limit { get; } = new();
 
@@ -51,10 +51,10 @@ internal sealed class KeptLeases
             return known;
 
         var created = new KeptLeases(transaction);
-        var leases = Open.GetOrAdd(transaction, created);
-        if (leases == created)
+        var stored = Open.GetOrAdd(transaction, created);
+        if (stored == created)
             created.watch!.Start();
-        return leases;
+        return stored;
     }
 
     /// <summary>Whether any transaction of this process keeps a lease that blocks the request.</summary>
@@ -66,25 +66,41 @@ internal sealed class KeptLeases
         watch?.Enlist();
         lock (gate)
         {
-            if (!hasEnded && grants.Add(grant))
+            if (TryAdd(grant))
             {
                 grant.AddKeeper();
                 grant.Idle += OnIdle;
                 Limit.Add(grant.Request);
-                foreach (var key in grant.Request.Keys)
-                    byName.TryAdd(key, grant);
             }
             return !hasFailed;
         }
     }
 
-    /// <summary>Returns a kept grant that blocks the request.</summary>
-    public Grant? FindBlocker(Request request)
+    /// <summary>Keeps a ticket's lease, or releases it if the transaction has ended. Returns the result for the caller's release.</summary>
+    public Outcome KeepOrRelease(KeptTicket ticket)
+    {
+        watch?.Enlist();
+        bool isKept;
+        lock (gate)
+        {
+            if (FindBlocker(ticket.Request) is KeptTicket)
+                return new(Status.LeaseLost, "the ticket's lease had already been released in this transaction", Code: null);
+            isKept = TryAdd(ticket);
+        }
+        if (!isKept)
+            return ticket.Release();
+
+        OnIdle(ticket.Request);
+        return Outcome.Ok;
+    }
+
+    /// <summary>Returns a kept lease that blocks the request.</summary>
+    public IKept? FindBlocker(Request request)
     {
         lock (gate)
         {
-            var candidates = request.Keys.Select(key => byName.GetValueOrDefault(key)).OfType<Grant>().Distinct();
-            return candidates.FirstOrDefault(grant => request.WaitsFor(grant.Request));
+            var candidates = request.Keys.Select(key => byName.GetValueOrDefault(key)).OfType<IKept>().Distinct();
+            return candidates.FirstOrDefault(kept => request.WaitsFor(kept.Request));
         }
     }
 
@@ -100,11 +116,14 @@ internal sealed class KeptLeases
         }
     }
 
-    private static Task<Outcome> ReleaseAsync(Grant grant)
+    /// <summary>Call this under the gate. Returns false if the lease is kept already, or the transaction has ended.</summary>
+    private bool TryAdd(IKept lease)
     {
-        var released = new TaskCompletionSource<Outcome>();
-        grant.Release(released.SetResult);
-        return released.Task;
+        if (hasEnded || !leases.Add(lease))
+            return false;
+        foreach (var key in lease.Request.Keys)
+            byName.TryAdd(key, lease);
+        return true;
     }
 
     private void OnIdle(Request kept) => Idle?.Invoke(kept);
@@ -113,10 +132,10 @@ internal sealed class KeptLeases
     {
         lock (gate)
         {
-            foreach (var grant in grants)
+            foreach (var lease in leases)
             {
-                if (grant.GetLoss() is { } loss)
-                    return new($"the transaction kept the lock \"{grant.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
+                if (lease.GetLoss() is { } loss)
+                    return new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
             }
             return null;
         }
@@ -131,7 +150,7 @@ internal sealed class KeptLeases
         lock (gate)
         {
             hasFailed = true;
-            foreach (var grant in grants)
+            foreach (var grant in leases.OfType<Grant>())
                 grant.IsDone = false;
         }
     }
@@ -139,25 +158,24 @@ internal sealed class KeptLeases
     /// <summary>Waits for the releases, so that the locks are free and the periods recorded when the scope has ended.</summary>
     private void End(Transaction transaction)
     {
-        Grant[] kept;
+        IKept[] kept;
         lock (gate)
         {
             hasEnded = true;
-            kept = [.. grants];
-            grants.Clear();
+            kept = [.. leases];
+            leases.Clear();
             byName.Clear();
         }
         Open.TryRemove(transaction, out _);
 
-        Dictionary<Grant, Task<Outcome>> releases = [];
-        foreach (var grant in kept)
+        Dictionary<IKept, Task<Outcome>> releases = [];
+        foreach (var lease in kept)
         {
-            // A detach that was in flight at the end of the block has closed the handle.
-            if (grant.RemoveKeeper() && !grant.Handle.IsClosed)
-                releases[grant] = ReleaseAsync(grant);
+            if (lease.Leave() is { } release)
+                releases[lease] = release;
         }
 
-        foreach (var (grant, release) in releases)
+        foreach (var (lease, release) in releases)
         {
             var outcome = release.GetAwaiter().GetResult();
 
@@ -166,7 +184,7 @@ internal sealed class KeptLeases
             {
                 TenureLog.Warn(
                     "a lock that a transaction kept was lost, or its record or release failed, which does not change the outcome",
-                    new() { ["lock"] = grant.Request.Members[0].Name, ["error"] = outcome.Message });
+                    new() { ["lock"] = lease.Request.Members[0].Name, ["error"] = outcome.Message });
             }
         }
     }

@@ -5,6 +5,12 @@ namespace Tenure.Ambient;
 /// <summary>Decides what becomes of a request that a kept lease of its own transaction blocks.</summary>
 internal static class Reuse
 {
+    /// <summary>The error of every request that a ticket's lease blocks.</summary>
+    public static readonly Outcome OfTicket = new(
+        Status.Busy,
+        "the request would wait for its own transaction, which cannot reuse a ticket's lease: make it after the transaction",
+        Code: null);
+
     /// <summary>Returns the request's error, or null if it may use the grant once that is idle.</summary>
     public static Outcome? Refuse(Request request, Grant kept)
     {

@@ -140,6 +140,9 @@ internal static partial class Native
     [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial Status tenure_client_ticket_token(string ticket, out long token);
 
+    [LibraryImport(Name, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial Status tenure_client_ticket_name(string ticket, out nint name, out nuint nameLength);
+
     [LibraryImport(Name)]
     internal static partial Status tenure_client_get_status(
         StoreHandle store, byte[] name, nuint nameLength, out NativeReport report);
