@@ -110,7 +110,7 @@ func releaseAfter(call *fencedCall) {
 		return
 	}
 
-	err := lease.Release()
+	err := lease.free()
 	switch {
 	case err == nil || errors.Is(err, ErrClosed):
 	case !call.hasCommitted:

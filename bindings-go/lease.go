@@ -79,7 +79,7 @@ func (s *Store) newLease(ctx context.Context, granted result, members []Member, 
 		err = l.readPeriod()
 	}
 	if err != nil {
-		_ = l.Release()
+		_ = l.free()
 		return nil, err
 	}
 	if inBubble() {

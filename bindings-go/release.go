@@ -12,8 +12,9 @@ import "errors"
 // It returns [ErrLeaseLost] if the lease was lost before, even if only the store knew that: the work
 // may then have overlapped with another holder's. If the store does not answer within 5 s, or the
 // [AttemptTimeout] if that is longer, it returns [ErrUnconfirmed] and goes on in the background.
-// Later calls return [ErrClosed] and do nothing, so it is safe to defer one.
-func (l *Lease) Release() error { return l.finish(l.release, nil) }
+// Later calls return [ErrClosed] and do nothing, so it is safe to defer one. A deferred call drops its
+// result, so a loss is also logged before it returns.
+func (l *Lease) Release() error { return l.logLoss(l.free()) }
 
 // Done records that the job has succeeded in its period, and then releases the lease. For a lease
 // without a period it is [Lease.Release].
@@ -23,7 +24,11 @@ func (l *Lease) Release() error { return l.finish(l.release, nil) }
 // the job may run again. With [ErrUnconfirmed], the run is recorded.
 //
 // In [Store.With], a job whose context was cancelled is only released too, with that context's error.
-func (l *Lease) Done() error {
+func (l *Lease) Done() error { return l.logLoss(l.recordAndFree()) }
+
+func (l *Lease) free() error { return l.finish(l.release, nil) }
+
+func (l *Lease) recordAndFree() error {
 	if cancelled := l.cancellation(); cancelled != nil {
 		return l.finish(l.release, cancelled)
 	}
@@ -59,6 +64,15 @@ func (l *Lease) finish(release func(*arena, completion) status, cancelled error)
 		wakeBubble(leaderChanged)
 	}
 	return l.endErr
+}
+
+// logLoss logs a loss, and returns err. The library's own record of it arrives on another thread,
+// which the end of the program does not wait for.
+func (l *Lease) logLoss(err error) error {
+	if errors.Is(err, ErrLeaseLost) {
+		logger().Warn("the work may have overlapped with another holder's", "lock", l.holdings[0].Name, "error", err)
+	}
+	return err
 }
 
 // logUnconfirmed logs a release that the store did not confirm, and returns any other error.

@@ -60,9 +60,9 @@ func with(ctx context.Context, work func(context.Context, *Lease) error, acquire
 		}
 	}
 	if failure == nil {
-		_ = lease.Done() // The library decides whether a job with a period counts.
+		_ = lease.recordAndFree() // The library decides whether a job with a period counts.
 	} else {
-		_ = lease.Release()
+		_ = lease.free()
 	}
 	// The reason to stop says more than a refusal to record the job, but less than a loss.
 	if err := lease.logUnconfirmed(lease.outcome()); stop == nil || errors.Is(err, ErrLeaseLost) {
