@@ -60,9 +60,12 @@ def test_a_transactions_lock_of_the_same_name_works_in_the_block(memory, name, d
 
 
 def test_the_prefix_of_a_store_is_no_part_of_the_name(redis_url, name, db, other) -> None:
-    with tenure.connect(f"{redis_url}?prefix=shop:") as store, store.lock(name).fenced(db):
-        with pytest.raises(tenure.Busy):
-            tenure.lock_transaction(other, name, blocking=False)
+    with (
+        tenure.connect(f"{redis_url}&prefix=shop:") as store,
+        store.lock(name).fenced(db),
+        pytest.raises(tenure.Busy),
+    ):
+        tenure.lock_transaction(other, name, blocking=False)
 
 
 def test_no_lease_of_the_advisory_store_waits_for_its_own_session(advisory, name, db) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 import tenure
 from django_bank import in_thread, on_each_database, threads
-from support import TIMEOUT
+from support import TIMEOUT, eventually, output_of
 
 
 @on_each_database
@@ -79,6 +79,51 @@ def test_requests_that_the_kept_lease_does_not_block_are_granted(till, name):
         with tenure.connect(f"memory://{name}-other").lock(name):
             pass
         assert till.store.status(name).holders[0].token == lease.token
+
+
+def test_a_transactions_lock_that_the_kept_lease_blocks_fails_at_once(till, name):
+    _, address = till.database.url.split("://")
+    with tenure.connect(f"postgres+advisory://{address}") as store, till.atomic():
+        store.lock(name)(till.deposit)()
+        with pytest.raises(tenure.Busy, match="this transaction keeps") as refused:
+            tenure.lock_transaction(till.connection, name)
+        assert refused.value.name == name
+    assert till.committed() == 10
+
+
+def test_a_transactions_lock_waits_beside_a_kept_lease_of_another_store(till, name, folder_url):
+    def rival():
+        with till.atomic():
+            tenure.lock_transaction(till.connection, name)
+            has_lock.set()
+            eventually(till.database.has_waiter)
+
+    has_lock = threading.Event()
+    with threads() as start, till.atomic():
+        tenure.connect(folder_url).lock(name)(till.read)()
+        holder = start(rival)
+        assert has_lock.wait(TIMEOUT)
+        tenure.lock_transaction(till.connection, name)
+    holder.result()
+
+
+def test_a_greenlet_does_not_reuse_anothers_lease_if_gevent_patches_late(redis_url, name):
+    source = """
+        import gevent.monkey
+        gevent.monkey.patch_all(ssl=False)
+        import django.conf, django.db
+        database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
+        django.conf.settings.configure(DATABASES={"default": database})
+        django.setup()
+
+        with django.db.transaction.atomic():
+            with store.lock(name):
+                django.db.connection.cursor().execute("SELECT 1")
+            print(gevent.spawn(store.lock(name).try_acquire).get())
+            print(store.lock(name).acquire().release())
+        print(store.status(name).held)
+    """
+    assert output_of(source, redis_url, name) == ["None", "True", "False"]
 
 
 def test_opposite_orders_end_with_an_error_that_names_the_kept_lease(till):

@@ -6,7 +6,7 @@ import copy
 import os
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, Optional, TypeVar
 from weakref import WeakKeyDictionary
 
 from . import _native
@@ -19,6 +19,13 @@ T = TypeVar("T")
 find_stand_in: ContextVar[Callable[[], StandIn | None]] = ContextVar(
     "tenure_stand_in", default=lambda: None
 )
+
+
+class Identity(NamedTuple):
+    """It is equal for two connections only if they have the same locks."""
+
+    address: str
+    scope: Optional[str]
 
 
 class Connection:
@@ -71,9 +78,8 @@ class Connection:
             raise as_attribute_error(error) from None
 
     @property
-    def identity(self) -> object:
-        """A value that is equal for two connections only if they have the same locks."""
-        return (self.stand_in() or self).address, self.get().scope
+    def identity(self) -> Identity:
+        return Identity((self.stand_in() or self).address, self.get().scope)
 
     @property
     def has_sessions(self) -> bool:

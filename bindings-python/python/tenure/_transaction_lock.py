@@ -14,6 +14,7 @@ from ._errors import Busy
 from ._fenced.database import complete, is_in_transaction
 from ._joined import Client, client_of, resolve
 from ._joined.turns import turn_on
+from ._keeping import keeps_advisory_lock
 
 Key = Union[Name, int, tuple[int, int]]
 
@@ -23,6 +24,10 @@ _CANCEL_GRACE = 5
 _BEHIND_WAIT = (
     "an earlier call on this transaction is still waiting for its lock: wait longer, or try again "
     "later"
+)
+_BEHIND_KEPT_LEASE = (
+    "this transaction keeps the lock's lease on postgres+advisory:// until it ends: use one kind "
+    "of lock for the name, or commit first"
 )
 
 
@@ -51,12 +56,21 @@ def lock_transaction(
     autocommit, REPEATABLE READ, SERIALIZABLE and a session's pending changes (`RuntimeError`); a
     standby (`UnsafeSettings`); and another database (`Unsupported`).
     """
-    request = _request(key, _limit(blocking, timeout), is_cancellable=False)
+    limit = _limit(blocking, timeout)
+    # It is still tried, because that lease may be in another database.
+    is_kept = isinstance(key, (str, bytes)) and keeps_advisory_lock(encode("key", key))
+    request = _request(key, 0 if is_kept else limit, is_cancellable=False)
     client = client_of(resolve(database))
     if client.is_async:
         raise TypeError("this client is asynchronous: await lock_transaction_async")
-    with _naming_busy(key):
-        complete(_Call(client, request).run(before_wait=lambda: None))
+
+    try:
+        with _naming_busy(key):
+            complete(_Call(client, request).run(before_wait=lambda: None))
+    except Busy as error:
+        if is_kept:
+            error.args = (f"lock {key!r}: {_BEHIND_KEPT_LEASE}",)
+        raise
 
 
 def lock_transaction_async(

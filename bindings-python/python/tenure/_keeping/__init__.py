@@ -3,8 +3,9 @@
 Otherwise the next holder would read the data from before the commit.
 """
 
+from .caller import keeps_advisory_lock
 from .kept import Wanted
 from .ticket import TicketRelease
 from .use import Use
 
-__all__ = ["TicketRelease", "Use", "Wanted"]
+__all__ = ["TicketRelease", "Use", "Wanted", "keeps_advisory_lock"]

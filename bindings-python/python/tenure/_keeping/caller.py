@@ -22,14 +22,21 @@ def open_transactions() -> list[Transaction]:
 
     transactions: list[Transaction] = _django().open_transactions()
     # These include connections that the program made itself. Tasks must not share their thread's.
-    if of_this_thread() and current_task() is None:
-        transactions.extend(in_this_process(of_this_thread().difference(transactions)))
+    others = of_this_thread().difference(transactions)
+    if others and current_task() is None:
+        transactions.extend(in_this_process(others))
     return transactions
 
 
 def begun_transactions() -> list[Transaction]:
     """Return the caller's transactions that may have run a statement, even if none was noted."""
     return list(_django().begun_transactions()) if has_django() else []
+
+
+def keeps_advisory_lock(name: bytes) -> bool:
+    """Return whether one of the caller's transactions keeps `name` on `postgres+advisory://`."""
+    kept = (key for each in open_transactions() for key in each.session_names.copy())
+    return any(its == name and store.address.lower().startswith("postgres") for store, its in kept)
 
 
 def is_in_closed_transaction() -> bool:

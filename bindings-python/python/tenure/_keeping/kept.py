@@ -10,6 +10,7 @@ from typing import NamedTuple, Optional
 
 from .. import _native
 from .._arguments import decode
+from .._connection import Identity
 from .._errors import LeaseLost, TenureError
 from .._nesting import Claim
 from .._period import Schedule
@@ -23,7 +24,7 @@ Completion = Callable[[], Optional[str]]
 class Wanted(NamedTuple):
     """What a lock asks for, and from which store."""
 
-    store: object
+    store: Identity
     has_sessions: bool
     claim: Claim
     schedule: Optional[Schedule] = None

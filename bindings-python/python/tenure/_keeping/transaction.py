@@ -7,7 +7,9 @@ import logging
 import os
 import threading
 from typing import NamedTuple
+from weakref import WeakValueDictionary
 
+from .._connection import Identity
 from .._errors import LeaseLost
 from .._process import flush_events, log
 from .kept import Completion, Kept
@@ -15,13 +17,19 @@ from .kept import Completion, Kept
 # Returns a number that orders statements, savepoints, and the starts and ends of leases.
 moment = itertools.count(1).__next__
 
-_thread = threading.local()
+
+class _Thread(threading.local):
+    def __init__(self) -> None:
+        # Greenlets share this object if gevent patches `threading` after this import.
+        self.by_ident: WeakValueDictionary[int, set[Transaction]] = WeakValueDictionary()
+
+
+_thread = _Thread()
 
 
 def of_this_thread() -> set[Transaction]:
     """Return the live set of the open transactions in which this thread has run statements."""
-    transactions: set[Transaction] = vars(_thread).setdefault("transactions", set())
-    return transactions
+    return _thread.by_ident.setdefault(threading.get_ident(), set())
 
 
 class _Loss(NamedTuple):
@@ -37,8 +45,8 @@ class Transaction:
         self.last_statement = 0
         self.leases: set[Kept] = set()
         # The same leases, by store and name.
-        self.by_name: dict[tuple[object, bytes], Kept] = {}
-        self.session_names: set[tuple[object, bytes]] = set()
+        self.by_name: dict[tuple[Identity, bytes], Kept] = {}
+        self.session_names: set[tuple[Identity, bytes]] = set()
         # Leases that had been lost by the time of their end.
         self._losses: list[_Loss] = []
         self._savepoints: dict[str, int] = {}
