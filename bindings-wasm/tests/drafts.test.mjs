@@ -305,6 +305,18 @@ for (const [where, nextTab] of Object.entries({
   });
 }
 
+scenario("a choice in a hidden tab, which takes no turn, leaves the conflict", async (site) => {
+  const alice = await conflictWithEditor(site);
+  page.setHidden(true);
+  alice.draft.resolve(alice.state.value);
+  assert.equal(await alice.draft.takeOver(), false);
+
+  page.setHidden(false);
+  assert.equal(await alice.draft.takeOver(), true);
+  await alice.draft.done();
+  assert.deepEqual([alice.summary, site.text], ["start a (conflicts with Bob's)", "Bob's"]);
+});
+
 scenario("a choice whose turn fails to load leaves the conflict", async (site) => {
   const alice = await conflictWithEditor(site);
   site.route = failWith(500);
@@ -332,6 +344,19 @@ for (const [when, bobsText, summary, stored] of [
     assert.deepEqual([alice.summary, site.text], [summary, stored]);
   });
 }
+
+scenario("a choice can bring back the text from before both users' changes", async (site) => {
+  const alice = await conflictWithEditor(site);
+  alice.draft.resolve("start");
+  assert.equal(await alice.draft.edit(), false);
+  await sleep(6_000);
+  assert.equal(alice.summary, "start (conflicts with Bob's)");
+
+  alice.draft.resolve("start");
+  await alice.draft.takeOver();
+  await alice.draft.done();
+  assert.deepEqual([alice.summary, site.text], ["start", "start"]);
+});
 
 scenario("a choice ends the conflict at once during a turn, but not after its lease has expired", async (site) => {
   const alice = await conflictWithEditor(site);

@@ -42,9 +42,10 @@ export class Content<Value> {
     return this.#shown;
   }
 
-  /** An undo to the stored value still counts while a save of another value may arrive. */
+  /** An undo to the first value still counts while a save of another may arrive, or while it conflicts. */
   get isModified(): boolean {
     if (!this.#own) return false;
+    if (this.#conflict) return true;
     return this.#seen.length !== 1 || this.#seen[0]!.print !== this.#own.print;
   }
 

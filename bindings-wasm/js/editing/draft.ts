@@ -70,6 +70,8 @@ class Draft<Value> {
       polled: () => void this.#view(),
       mustRetry: () => this.#content.needsSave && !this.#mirror?.isCurrent,
       lastChance: () => this.#saveLast(),
+      // A choice counts for one attempt, because a later turn may be meant for something else.
+      finished: () => this.#content.forgetChoice(),
     });
 
     this.#turnState = this.turn.snapshot();
@@ -129,8 +131,6 @@ class Draft<Value> {
     const { status, loaded } = this.#turnState;
 
     if (status !== "viewing") this.#discardView();
-    // The attempt that followed the choice has failed. A later turn may be meant for something else.
-    if (status === "viewing" && before.status !== "viewing") this.#content.forgetChoice();
     if (loaded && loaded !== before.loaded) this.#beginTurn(loaded);
     if (status === "ending" && before.status !== "ending") this.#saveNow();
     if (status !== "editing" && status !== "ending") {
@@ -253,8 +253,7 @@ class Draft<Value> {
 
   #state(): DraftState<Value> {
     const { status, editor, idle, reason, error } = this.#turnState;
-    const { value, conflict, isModified } = this.#content;
-    const unsaved = isModified || conflict !== undefined;
+    const { value, conflict, isModified: unsaved } = this.#content;
     const saveError = unsaved ? this.#saveError : undefined;
     const pollError = this.#turnState.pollError ?? this.#viewError;
     return { status, editor, idle, reason, error, pollError, value, unsaved, conflict, saveError };

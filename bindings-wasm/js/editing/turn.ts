@@ -50,6 +50,8 @@ export interface TurnLayer {
   mustRetry(): boolean;
   /** The turn is about to end without waiting for its saves. One more can still start. */
   lastChance(): void;
+  /** A turn has ended, or the attempt to begin one has failed. */
+  finished(): void;
 }
 
 /** @internal */
@@ -228,6 +230,7 @@ export class Turn<Loaded> {
     // After a grant or a busy reply, the last poll is out of date.
     const editor = lease?.token === undefined && reason !== "busy" ? this.#observable.state.editor : successor;
     this.#cleanedUp = Promise.all([this.#cleanedUp, lease?.end()]).then(this.#poller.refresh);
+    this.layer?.finished();
     this.#observable.update({ status: "viewing", editor, idle: false, reason, error });
     loading?.abort();
   }

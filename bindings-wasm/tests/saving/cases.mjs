@@ -215,11 +215,11 @@ export function guideCases(open, browser) {
     assert.equal(await bob.takeOver(), true);
     bob.change(`${LONG}Bob's`);
     assert.equal(await letArrive(), 409);
-    await alice.shows("This was saved meanwhile");
-
-    // Bob still has the turn, so this choice comes to nothing.
-    await alice.click("Replace it with my text");
     await alice.shows("Somebody else has the turn");
+
+    await alice.click("Replace it with my text");
+    await until(() => alice.site.lockReplies.includes("busy"), 90);
+    await alice.shows("This was saved meanwhile");
     await bob.done();
 
     await alice.leave(RELOAD);
@@ -241,6 +241,7 @@ export function guideCases(open, browser) {
     alice.site.gate = () => Promise.reject(new Error("the server is down"));
     await alice.type("one", 'document.querySelectorAll("button")[1].click()');
     await alice.isReleased();
+    await alice.shows("Press Edit to save it");
     alice.site.gate = undefined;
 
     // A frame has its own copy of the package, as a tab does.

@@ -46,7 +46,8 @@ let lastImport = Promise.resolve();
 
 /**
  * Returns the site. Its `gate(request)`, if set, is awaited when a save has arrived whole, before the guide's route runs.
- * `saves` lists those requests, each with its `status` once it is answered.
+ * `saves` lists those requests, each with its `status` once it is answered. `lockReplies` lists the kinds of the lock
+ * endpoint's replies.
  */
 export async function startGuide(t, script = PAGE + CONFLICT_SCRIPT) {
   lastImport = lastImport.then(importServer);
@@ -56,10 +57,18 @@ export async function startGuide(t, script = PAGE + CONFLICT_SCRIPT) {
 
   const site = {
     saves: [],
+    lockReplies: [],
     gate: undefined,
     pool,
     stored: async () => (await pool.query("SELECT body FROM documents WHERE id = '1'")).rows[0].body,
   };
+
+  async function answerLocks(request) {
+    const response = await app.fetch(request);
+    const { kind } = await response.clone().json();
+    site.lockReplies.push(kind);
+    return response;
+  }
 
   async function answer(request) {
     const { pathname } = new URL(request.url);
@@ -67,6 +76,7 @@ export async function startGuide(t, script = PAGE + CONFLICT_SCRIPT) {
     if (pathname === "/app.js") return file(outputFiles[0].text, "text/javascript");
     if (pathname === "/") return file(`<!doctype html>${HTML}${CONFLICT_HTML}<a href="/away">Away</a>`, "text/html");
     if (pathname === "/away") return file("Away", "text/html");
+    if (pathname === "/locks") return answerLocks(request);
     if (!pathname.startsWith("/docs/")) return app.fetch(request);
 
     const body = await request.text();
