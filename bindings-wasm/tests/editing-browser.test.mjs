@@ -186,7 +186,12 @@ test("the example", limit, async (t) => {
   });
 
   await t.test("fits a small phone", async () => {
-    await tab.send("Emulation.setDeviceMetricsOverride", { width: 320, height: 568, deviceScaleFactor: 1, mobile: true });
+    await tab.send("Emulation.setDeviceMetricsOverride", {
+      width: 320,
+      height: 568,
+      deviceScaleFactor: 1,
+      mobile: true,
+    });
     await reload(tab);
     await tab.shows("Meeting agenda");
     assert.equal(await evaluate(tab, "document.documentElement.scrollWidth"), 320);
