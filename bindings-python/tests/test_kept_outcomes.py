@@ -23,7 +23,7 @@ def test_a_lost_lease_rolls_back_and_then_raises(till):
         with tenure.connect(f"memory://{till.name}").lock("other"):
             till.read()
         till.locked_deposit(on_lost=lost.set)
-        till.store.close()
+        in_thread(till.store.close)
         assert lost.wait(TIMEOUT)
 
     assert (raised.value.reason, till.committed(), hook.called) == ("closed", 0, False)
@@ -31,6 +31,39 @@ def test_a_lost_lease_rolls_back_and_then_raises(till):
     with till.atomic():
         till.deposit()
     assert (till.committed(), hook.called) == (10, False)
+
+
+@pytest.mark.parametrize("rolls_back", [False, True])
+def test_a_store_that_is_closed_in_the_transaction_lasts_until_its_end(till, rolls_back):
+    with till.atomic():
+        with tenure.connect(f"memory://{till.name}") as store, store.lock(till.name):
+            till.deposit()
+        assert till.is_held()
+        transaction.set_rollback(rolls_back)
+
+    assert (till.committed(), till.is_held()) == (0 if rolls_back else 10, False)
+    with pytest.raises(tenure.Closed):
+        store.status(till.name)
+
+
+def test_a_closed_store_lasts_for_each_database(till, databases, name):
+    inner = Till(databases["mysql"], name)
+    with till.atomic(), inner.atomic(), till.store, till.lock():
+        till.deposit()
+        inner.deposit()
+
+    assert (till.committed(), inner.committed()) == (10, 10)
+    with pytest.raises(tenure.Closed):
+        till.is_held()
+
+
+def test_a_store_without_a_kept_lease_is_closed_at_once(till):
+    with till.atomic():
+        till.locked_deposit()
+        other = tenure.connect(f"memory://{till.name}-other")
+        other.close()
+        with pytest.raises(tenure.Closed):
+            other.status(till.name)
 
 
 def test_at_most_limits_a_kept_lease(till):
@@ -46,7 +79,7 @@ def test_at_most_limits_a_kept_lease(till):
 def test_a_lost_lease_is_not_reused(till):
     with pytest.raises(tenure.LeaseLost, match="was rolled back"), till.atomic():
         till.locked_deposit()
-        till.store.close()
+        in_thread(till.store.close)
         with (
             pytest.raises(tenure.LeaseLost),
             tenure.connect(f"memory://{till.name}").lock(till.name),
@@ -59,7 +92,7 @@ def test_a_lost_lease_is_not_reused(till):
 def test_a_loss_forbids_a_commit_without_autocommit(till, ending):
     till.connection.set_autocommit(False)
     till.locked_deposit()
-    till.store.close()
+    in_thread(till.store.close)
     with pytest.raises(tenure.LeaseLost):
         till.connection.commit() if ending == "commit" else till.connection.set_autocommit(True)
     till.connection.commit()
@@ -97,7 +130,7 @@ def test_a_loss_that_only_the_release_reveals_is_logged(till, name, caplog, opti
 def test_a_loss_inside_a_fenced_transaction_is_no_unknown_commit(till, holder):
     with pytest.raises(tenure.LeaseLost, match="rolled back"), holder(1).fenced(till.connection):
         till.locked_deposit()
-        till.store.close()
+        in_thread(till.store.close)
     assert till.committed() == 0
 
 
@@ -158,6 +191,16 @@ def test_a_job_whose_work_is_rolled_back_is_not_recorded(till, ending):
             with pytest.raises(django.db.DataError):
                 till.sql("SELECT 1 / 0")
     assert (till.committed(), runs(job)) == (0, True)
+
+
+@pytest.mark.parametrize("rolls_back", [False, True])
+def test_a_job_that_only_adds_a_hook_is_recorded_only_if_the_hook_runs(till, rolls_back):
+    job, send = till.lock(once_per=CENTURY), mock.Mock()
+    with till.atomic():
+        with job:
+            transaction.on_commit(send)
+        transaction.set_rollback(rolls_back)
+    assert (send.called, runs(job)) == (not rolls_back, rolls_back)
 
 
 def test_a_later_savepoints_rollback_leaves_the_job_done(till):

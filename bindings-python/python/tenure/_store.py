@@ -14,7 +14,7 @@ from ._connection import Connection, Derived
 from ._election import Election
 from ._errors import LeaseLost
 from ._fence import Fence
-from ._keeping import TicketRelease
+from ._keeping import TicketRelease, defer_close
 from ._lease import Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock, Target
 from ._naming import Naming
@@ -347,14 +347,18 @@ class Store:
         """Close the connections. Waits and later requests raise `Closed`.
 
         Held leases are lost. They are not released, because their work may still be running, and
-        expire after their TTL. A session lock ends at once, with its connection. A transaction of
-        Django that keeps one of the leases then rolls back.
+        expire after their TTL. A session lock ends at once, with its connection.
+
+        Inside a transaction of Django that keeps one of the store's leases, all of this happens
+        when that transaction has ended.
         """
-        request(self._connection.close())
+        if not defer_close(self._connection):
+            request(self._connection.close())
 
     async def close_async(self) -> None:
         """Like `close`, for asyncio."""
-        await request_async(self._connection.close())
+        if not defer_close(self._connection):
+            await request_async(self._connection.close())
 
     def __enter__(self) -> Store:  # noqa: PYI034 - `Self` needs Python 3.11
         return self

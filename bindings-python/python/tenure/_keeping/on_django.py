@@ -209,6 +209,8 @@ def _wrap(name: str, wrapper: Callable[..., object]) -> None:
 _wrap("validate_no_broken_transaction", _statement)
 # A cursor also has the driver's own methods, such as `copy`.
 _wrap("_prepare_cursor", _statement)
+# A job whose only work is a hook has not been done if the transaction rolls back.
+_wrap("on_commit", _statement)
 _wrap("savepoint", _savepoint)
 _wrap("savepoint_commit", _savepoint_commit)
 _wrap("savepoint_rollback", _savepoint_rollback)

@@ -6,6 +6,7 @@ import itertools
 import logging
 import os
 import threading
+from collections.abc import Callable
 from typing import NamedTuple
 from weakref import WeakValueDictionary
 
@@ -47,6 +48,9 @@ class Transaction:
         # The same leases, by store and name.
         self.by_name: dict[tuple[Identity, bytes], Kept] = {}
         self.session_names: set[tuple[Identity, bytes]] = set()
+        self.stores: set[Identity] = set()
+        # Each is called with this transaction, once it has ended and released its leases.
+        self.after_end: list[Callable[[Transaction], None]] = []
         # Leases that had been lost by the time of their end.
         self._losses: list[_Loss] = []
         self._savepoints: dict[str, int] = {}
@@ -82,6 +86,7 @@ class Transaction:
         store, has_sessions, claim, *_ = lease.wanted
         lease.transactions.add(self)
         self.leases.add(lease)
+        self.stores.add(store)
         for name in claim.names:
             self.by_name[store, name] = lease
             if has_sessions:
@@ -111,6 +116,8 @@ class Transaction:
                 log(logging.WARNING, message, {"lock": name})
         if releases:
             flush_events(0)
+        for call in self.after_end:
+            call(self)
 
     def begin_releases(self, *, has_committed: bool) -> list[tuple[Kept, Completion]]:
         """Like `end`, without waiting."""
