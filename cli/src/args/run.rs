@@ -120,7 +120,7 @@ pub(crate) struct Schedule {
     ///
     /// It does not wait for the firing: cron or a timer starts tenure. A start belongs to the last firing,
     /// or to the next if that is at most 5 seconds away. If the command has already succeeded for that
-    /// firing, it is skipped, and tenure exits 0.
+    /// firing, it is skipped, and tenure exits 0, or 69 if the scheduler may be in another zone.
     // The conflict with --once-per also lifts the requirement that --due and --no-retry have for it.
     #[arg(long, value_name = "CRON", value_parser = Cron::parse,
           conflicts_with_all = ["once_per", "offset", "at_least", "shared", "limit"])]
