@@ -35,6 +35,17 @@ internal sealed class OutcomeWatch(Transaction transaction, Func<Exception?> get
         {
             Decide(commits: false);
             End();
+            return;
+        }
+
+        try
+        {
+            // The caller's object may belong to a dependent transaction, which is disposed of before the commit.
+            transaction = transaction.Clone();
+        }
+        catch (InvalidOperationException)
+        {
+            // The transaction is ending, and it is too late for a veto.
         }
     }
 
