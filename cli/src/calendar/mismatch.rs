@@ -94,5 +94,6 @@ pub(crate) fn explain_skip(
 
 /// Returns the zone's name, if `--tz` accepts it.
 fn name_of(zone: &TimeZone) -> Option<&str> {
-    zone.iana_name().filter(|name| zone::parse(name).is_ok())
+    let name = zone.iana_name().filter(|name| zone::parse(name).is_ok())?;
+    Some(if name == "Etc/UTC" { "UTC" } else { name })
 }
