@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
+import { memory } from "tenure";
 import { lockTransaction } from "tenure/transaction";
 
 import { deferred, until } from "./behaviour/helpers.mjs";
@@ -17,6 +18,9 @@ class Account {}
 
 const properties = { id: { type: "number", primary: true }, balance: { type: "number" } };
 await admin("CREATE TABLE account (id serial PRIMARY KEY, balance integer NOT NULL)");
+
+// The fence of the account outlasts a test, so its tokens must too.
+const store = memory();
 
 const [example] = blocksOf("guide/transaction-lock", "MikroORM");
 const { deposit } = evaluate(example.replace(/^import .*/, ""), ["deposit"], { lockTransaction, Account });
@@ -52,7 +56,7 @@ export function describeMikroOrm(title, { EntitySchema, MikroORM }, settings) {
 
 function asClient(orm) {
   return {
-    db: orm.em,
+    db: orm.em.fork(),
     sql: (em, text) => em.execute(text),
     savepoint: (em, work) => em.transactional(work),
     inTransaction: (work) => orm.em.fork().transactional((em) => work(em, em)),
@@ -78,7 +82,7 @@ function testForms(connect) {
   for (const [title, form] of Object.entries(FORMS)) {
     test(`${title} keeps every deposit of requests that have loaded the account`, limit, async (t) => {
       const em = await connect(t);
-      const { locks } = managerOf(t);
+      const { locks } = managerOf(t, store);
       const requests = await Promise.all(Array.from({ length: DEPOSITS }, () => requestOn(em)));
 
       await Promise.all(requests.map((request) => form(request, locks)));
@@ -91,7 +95,7 @@ function testForms(connect) {
       const other = await request.findOneOrFail(Account, 8);
       other.balance += 10;
 
-      await form(request, managerOf(t).locks);
+      await form(request, managerOf(t, store).locks);
       assert.equal(await balanceOf(8), 0);
 
       other.balance += 100;
@@ -102,7 +106,7 @@ function testForms(connect) {
 
   test("both forms together keep every deposit", limit, async (t) => {
     const em = await connect(t);
-    const { locks } = managerOf(t);
+    const { locks } = managerOf(t, store);
     const forms = Object.values(FORMS);
     const requests = await Promise.all(Array.from({ length: DEPOSITS }, () => requestOn(em)));
 
@@ -120,7 +124,7 @@ function testRefusals(connect) {
       runTransaction: (work) => request.transactional(work),
       runQuery: (em, text, values) => em.execute(text.replaceAll(/\$\d/g, "?"), values),
     };
-    await assert.rejects(managerOf(t).locks.fenced("own functions", functions, never), NOT_EMPTY);
+    await assert.rejects(managerOf(t, store).locks.fenced("own functions", functions, never), NOT_EMPTY);
   });
 
   test("a pending change is refused before the wait, and is kept", limit, async (t) => {
@@ -148,12 +152,23 @@ function testRefusals(connect) {
   test("MikroORM is refused if it caches every query", limit, async (t) => {
     const em = await connect(t, { resultCache: { global: 60_000 } });
     for (const form of Object.values(FORMS)) {
-      await assert.rejects(form(em, managerOf(t).locks), { name: "TypeError", message: /resultCache\.global/ });
+      await assert.rejects(form(em, managerOf(t, store).locks), { name: "TypeError", message: /resultCache\.global/ });
     }
   });
 }
 
 function testTransactions(connect) {
+  test("fenced takes the global EntityManager, but not inside its transaction", limit, async (t) => {
+    const em = await connect(t);
+    const { locks } = managerOf(t, store);
+
+    await locks.fenced("account:7", em, async () => {
+      await addOne(em);
+      await assert.rejects(locks.fenced("account:8", em, never), { name: "TypeError", message: /already open/ });
+    });
+    assert.equal(await balanceOf(7), 1);
+  });
+
   test("transactions that share the global EntityManager do not queue behind each other", limit, async (t) => {
     const em = await connect(t);
     const locked = deferred();
@@ -169,7 +184,7 @@ function testTransactions(connect) {
 
   test("a flush that fails is the block's error, and no unknown commit", limit, async (t) => {
     const em = await connect(t);
-    const { locks } = managerOf(t);
+    const { locks } = managerOf(t, store);
     const duplicate = locks.fenced("flush", em, (fork) => void fork.create(Account, { id: 7, balance: 1 }));
     await assert.rejects(duplicate, { name: "UniqueConstraintViolationException" });
 
@@ -180,7 +195,7 @@ function testTransactions(connect) {
   test("a subscriber's error after the commit is passed on", limit, async (t) => {
     const own = new Error("the hook's own");
     const em = await connect(t, { subscribers: [{ afterTransactionCommit: () => Promise.reject(own) }] });
-    await assert.rejects(managerOf(t).locks.fenced("subscriber", em, addOne), (error) => error === own);
+    await assert.rejects(managerOf(t, store).locks.fenced("subscriber", em, addOne), (error) => error === own);
     assert.equal(await balanceOf(7), 1);
   });
 }

@@ -107,7 +107,7 @@ impl Database {
         } else if text.ends_with("READ COMMITTED") {
             transaction.is_read_committed = true;
             Some(Ok(Vec::new()))
-        } else if text.contains("pg_locks") {
+        } else if text.contains("pg_locks") && !text.contains("INSERT") {
             Some(Ok(Vec::new()))
         } else if text.contains("set_config('tenure.own_lock_timeout'") {
             transaction.snapshot = Some(self.version);

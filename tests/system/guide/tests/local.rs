@@ -6,12 +6,13 @@ use anyhow::{Context as _, Result};
 use tenure::{LeaseConfig, metric_names};
 use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
 
-const RUN_BY_PACKAGES: [&str; 8] = [
+const RUN_BY_PACKAGES: [&str; 9] = [
     "docs/guide/coming-from.md",
     "docs/guide/fencing.md",
     "docs/guide/logs.md",
     "docs/guide/pauses.md",
     "docs/guide/pauses-on-a-database.md",
+    "docs/guide/recipes.md",
     "docs/guide/testing.md",
     "docs/guide/transaction-lock.md",
     "docs/guide/waiters.md",
