@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { mock, test } from "node:test";
+import { crc32 } from "node:zlib";
 
 import { DraftSite, KEY, never } from "./simulation/draft-site.mjs";
 import { failWith, loseReply, page } from "./simulation/editing-site.mjs";
@@ -15,7 +16,8 @@ const warnings = () => warned.mock.calls.map((call) => call.arguments[0]).join("
 const LONG = "x".repeat(70_000);
 
 function scenario(title, run, seeds = 1) {
-  test(title, () => forSeeds(seeds, () => DraftSite.run(run)));
+  // The package remembers the random IDs of continued drafts, so scenarios must not share their seeds.
+  test(title, () => forSeeds(seeds, () => DraftSite.run(run), crc32(title)));
 }
 
 /** Returns a `route` that applies `fault` to saves. */

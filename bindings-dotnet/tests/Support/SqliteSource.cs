@@ -8,8 +8,8 @@ internal sealed class SqliteSource(string file) : DbDataSource
 {
     private const string Provider = "/usr/lib/mono/4.5/Mono.Data.Sqlite.dll";
 
-    // The provider retries on a busy file for this long, which no test outlasts.
-    public override string ConnectionString => $"Data Source={file};Default Timeout=3600";
+    // The provider retries on a busy file for this long, which no test outlasts. `Default` keeps the file's journal mode.
+    public override string ConnectionString => $"Data Source={file};Default Timeout=3600;Journal Mode=Default";
 
     protected override DbConnection CreateDbConnection()
     {

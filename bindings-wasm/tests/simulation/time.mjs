@@ -78,11 +78,11 @@ async function runTimers(seed, action) {
   return result;
 }
 
-/** Runs `scenario` with `count` seeds. `TENURE_SEEDS=5..9` selects others. */
-export async function forSeeds(count, scenario) {
+/** Runs `scenario` with `count` seeds. `TENURE_SEEDS=5..9` selects others, and `offset` is added to each. */
+export async function forSeeds(count, scenario, offset = 0) {
   const [first, end] = process.env.TENURE_SEEDS?.split("..").map(Number) ?? [0, count];
   for (let seed = first; seed < end; seed++) {
-    await simulate(seed, scenario).catch((cause) => {
+    await simulate(seed + offset, scenario).catch((cause) => {
       throw new Error(`TENURE_SEEDS=${seed}..${seed + 1}: ${cause.message}`, { cause });
     });
   }
