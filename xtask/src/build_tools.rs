@@ -8,6 +8,7 @@ use anyhow::{Result, ensure};
 use crate::{
     cross, setup,
     shell::{command, succeeds},
+    toolchain,
 };
 
 /// A tool, and how to get it.
@@ -45,17 +46,16 @@ pub(crate) const DOTNET: Tool = Tool {
     macos: "brew install dotnet@8, and add its bin folder to the PATH",
 };
 
-const NODE_IS_RECENT: &str = "process.exit(parseInt(process.versions.node) >= 18 ? 0 : 1)";
+const NODE_IS_RECENT: &str = "process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)";
 
 pub(crate) const NODE: Tool = Tool {
-    name: "node, version 18 or later",
+    name: "node, version 26 or later",
     is_present: || succeeds(command("node").args(["-e", NODE_IS_RECENT])),
-    debian: "apt-get install nodejs",
+    debian: "install it from https://nodejs.org",
     macos: "brew install node",
 };
 
-pub(crate) const NPM: Tool =
-    Tool { name: "npm", is_present: || runs("npm"), debian: "apt-get install npm", ..NODE };
+pub(crate) const NPM: Tool = Tool { name: "npm", is_present: || runs("npm"), ..NODE };
 
 pub(crate) const WASM_OPT: Tool = Tool {
     name: "wasm-opt",
@@ -66,7 +66,7 @@ pub(crate) const WASM_OPT: Tool = Tool {
 
 pub(crate) const WASM_TARGET: Tool = Tool {
     name: "Rust's target wasm32-unknown-unknown",
-    is_present: || cross::Compiler::for_wasm().is_installed(),
+    is_present: || toolchain::can_build(&[cross::WASM]),
     debian: "rustup target add wasm32-unknown-unknown",
     macos: "rustup target add wasm32-unknown-unknown",
 };

@@ -5,11 +5,10 @@ use std::{fmt::Write as _, fs, path::PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
-    c,
-    cross::Compiler,
-    lanes,
+    c, lanes,
     report::Report,
     shell::{self, command, output, root, run, target},
+    toolchain,
 };
 
 pub(crate) const TARGET: &str = "thumbv7m-none-eabi";
@@ -44,8 +43,8 @@ const SHARES: [(&str, &str); 2] =
     [("Tenure's own share with `run`", "run"), ("Tenure's own share with `run_with`", "run-with")];
 
 /// Builds the programs, measures them, and runs them in QEMU against a real Redis.
-pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
-    report.step("firmware: build", || build(compiler));
+pub(crate) fn steps(report: &mut Report) {
+    report.step("firmware: build", build);
     report.step("firmware: flash and RAM", sizes);
     report.step("firmware: locks link no election code", elections_cost_nothing);
     report.step("firmware: locks and an election in QEMU", || run_scenarios().map(drop));
@@ -55,13 +54,13 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
 /// Measures each program's stack, and its flash and RAM beyond an empty one, as Markdown tables.
 /// The first table has no flash, because `budgets.tsv` has that of its rows.
 pub(crate) fn flash(figures: &mut String) -> Result<()> {
-    build(Compiler::find())?;
+    build()?;
     let empty = size("empty")?;
     let stacks = run_scenarios()?;
 
     writeln!(figures, "| Firmware | RAM, KiB | stack, KiB |\n|---|---|---|")?;
     figures.push_str(&own_shares()?);
-    for (title, used) in c::firmware::TITLES.iter().zip(c::firmware::measure(Compiler::find())?) {
+    for (title, used) in c::firmware::TITLES.iter().zip(c::firmware::measure()?) {
         writeln!(figures, "| {title} | {:.1} | {:.1} |", kib(used.ram), kib(used.stack))?;
     }
 
@@ -78,8 +77,8 @@ pub(crate) fn flash(figures: &mut String) -> Result<()> {
 }
 
 /// Returns the title of each share, and the bytes of flash that Tenure adds in it.
-pub(crate) fn flash_of_shares(compiler: Compiler) -> Result<Vec<(&'static str, u64)>> {
-    build(compiler)?;
+pub(crate) fn flash_of_shares() -> Result<Vec<(&'static str, u64)>> {
+    build()?;
     let without = size("share")?.flash;
     let mut shares = Vec::new();
     for (title, feature) in SHARES {
@@ -107,11 +106,11 @@ fn kib(bytes: u64) -> f64 {
     bytes as f64 / 1024.0
 }
 
-fn build(compiler: Compiler) -> Result<()> {
+fn build() -> Result<()> {
     let build = |selection: &[&str]| {
-        let mut cargo = compiler.cargo();
-        cargo.args(["--package", "tenure-firmware", "--target", TARGET, "--locked"]);
-        cargo.args(["--profile", "firmware"]).args(selection).env("DEFMT_LOG", "info");
+        let mut cargo = toolchain::cargo("build", TARGET, "core");
+        cargo.args(["--package", "tenure-firmware", "--profile", "firmware"]);
+        cargo.args(selection).env("DEFMT_LOG", "info");
         run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))
     };
     build(&["--bin=ethernet", "--features=defmt"])?;

@@ -11,14 +11,12 @@ use anyhow::Result;
 use flate2::{Compression, write::GzEncoder};
 
 use crate::{
-    cross::{Compiler, TARGETS},
+    cross::{TARGETS, WASM},
     report::Report,
     setup::WASM_BINDGEN,
     shell::{self, cargo, command, root, run, target},
-    wasm,
+    toolchain, wasm,
 };
-
-const WASM: &str = "wasm32-unknown-unknown";
 
 /// The standard libraries that the examples need.
 const STD: &str = "std,panic_abort";
@@ -27,11 +25,7 @@ const STD: &str = "std,panic_abort";
 pub(crate) fn lint_for_targets() -> Result<()> {
     TARGETS.into_iter().try_for_each(|name| {
         let features = if name == WASM { "js" } else { "" };
-        lint(
-            "core,alloc",
-            &["--package=tenure-lite", "--target", name, "--features", features],
-            root(),
-        )
+        lint(name, "core,alloc", &["--package=tenure-lite", "--features", features], root())
     })
 }
 
@@ -41,7 +35,7 @@ pub(crate) fn examples_are_formatted() -> Result<()> {
 
 /// Builds the examples as their READMEs do, and runs them beside `tenure run`.
 pub(crate) fn steps(report: &mut Report) {
-    report.step("lite: the examples' lints", || lint(STD, &["--target", WASM], &examples()));
+    report.step("lite: the examples' lints", || lint(WASM, STD, &[], &examples()));
     report.step("lite: the npm package", wasm::package);
     report.step("lite: the command", || shell::build(&["tenure"]));
     for name in ["worker", "page"] {
@@ -79,27 +73,25 @@ pub(crate) fn sizes(figures: &mut String) -> Result<()> {
 /// Compiles an example, and writes its module and glue into `output`.
 fn build(name: &str, features: &[&str], output: &Path) -> Result<()> {
     let mut bindgen = command(WASM_BINDGEN.program()?);
-    let mut cargo = cross("build", STD);
-    cargo.args(["--release", "--target", WASM]).args(features);
+    let mut cargo = cross("build", WASM, STD);
+    cargo.arg("--release").args(features);
     run(cargo.current_dir(examples().join(name)))?;
     bindgen.args(["--target=web", "--remove-name-section", "--out-dir"]).arg(output);
     run(bindgen.arg(target().join(format!("lite/{WASM}/release/example_{name}.wasm"))))
 }
 
-/// Lints the crate in `folder`. Debian's compiler has no clippy, so it only checks the types.
-fn lint(libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
-    let (subcommand, flags) = match Compiler::find() {
-        Compiler::Rustup => ("clippy", &["--", "-D", "warnings"][..]),
-        Compiler::Distribution => ("check", &[][..]),
-    };
-    run(cross(subcommand, libraries).current_dir(folder).args(args).args(flags))
+/// Lints the crate in `folder` for the target `name`.
+fn lint(name: &str, libraries: &str, args: &[&str], folder: &Path) -> Result<()> {
+    run(cross("clippy", name, libraries)
+        .current_dir(folder)
+        .args(args)
+        .args(["--", "-D", "warnings"]))
 }
 
-/// Returns a cargo command for cross-compiling. Debian's compiler builds the standard `libraries`
-/// from source.
-fn cross(subcommand: &str, libraries: &str) -> Command {
-    let mut cargo = Compiler::find().with_libraries(subcommand, libraries);
-    cargo.args(["--quiet", "--locked"]).env("CARGO_TARGET_DIR", target().join("lite"));
+/// Returns a cargo command for the target `name`, which needs these standard `libraries`.
+fn cross(subcommand: &str, name: &str, libraries: &str) -> Command {
+    let mut cargo = toolchain::cargo(subcommand, name, libraries);
+    cargo.arg("--quiet").env("CARGO_TARGET_DIR", target().join("lite"));
     cargo
 }
 

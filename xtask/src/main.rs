@@ -38,7 +38,6 @@ mod lite;
 mod model;
 mod mutants;
 mod network;
-mod oldest_rust;
 #[cfg(test)]
 mod option_table;
 mod ordinary_user;
@@ -60,6 +59,7 @@ mod sim;
 mod store_mutants;
 mod suites;
 mod timing;
+mod toolchain;
 mod verification;
 mod wasm;
 mod wine;
@@ -144,8 +144,7 @@ Single steps
                           `tenure run` and Node behind dropped packets, forgotten connections,
                           delay and a slow name server
   interop                 contend with other projects' locks
-  cross [--distribution]  build the no_std crates for thumbv7m and wasm32, optionally with
-                          Debian's compiler
+  cross                   build the no_std crates for thumbv7m and wasm32
   portability [wine]      compile for Windows, macOS, thumbv6m and riscv32imc, and run tests
                           under Wine; or only the latter
   determinism             replay the recorded traces natively, on wasm32 and on thumbv7m
@@ -204,10 +203,7 @@ fn main() -> ExitCode {
         ["check", "--ci"] => report::of(check::lints),
         ["check", "--compiling"] => report::of(check::compiling_steps),
         ["check", "--quick"] => report::of(check::quick_steps),
-        ["cross"] => report::of(|report| cross::steps(report, cross::Compiler::find())),
-        ["cross", "--distribution"] => {
-            report::of(|report| cross::steps(report, cross::Compiler::Distribution))
-        }
+        ["cross"] => report::of(cross::steps),
         ["sim", args @ ..] => sim::run_with(args),
         ["sim-sharing", args @ ..] => sim::sharing_with(args),
         ["sabotage", names @ ..] => sabotage::run(names),
@@ -217,8 +213,8 @@ fn main() -> ExitCode {
         ["fuzz", args @ ..] => fuzz::run_with(args),
         ["mutants", args @ ..] => mutants::run_with(args),
         ["verification", args @ ..] => verification::run_with(args),
-        ["determinism"] => report::of(|report| determinism::step(report, cross::Compiler::find())),
-        ["firmware"] => report::of(|report| firmware::steps(report, cross::Compiler::find())),
+        ["determinism"] => report::of(determinism::step),
+        ["firmware"] => report::of(firmware::steps),
         [name @ ("c" | "wasm")] => build_and_test(name),
         ["wasm", "--docs"] => build_and_test("wasm").and_then(|()| docs::build_pages()),
         ["wasm", "pack"] => wasm::pack(),

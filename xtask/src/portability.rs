@@ -6,12 +6,11 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{
-    ci,
-    cross::CRATES,
-    oldest_rust::{MACOS, SYSTEMS, WINDOWS, cargo},
+    ci, cross,
     report::Report,
     setup::DIST_TOOLS,
-    shell::{command, output, root, run},
+    shell::{command, output, root, run, target},
+    toolchain::{self, MACOS, SYSTEMS, WINDOWS},
 };
 
 const COMMAND: &str = "--package=tenure-cli";
@@ -21,8 +20,7 @@ pub(crate) fn steps(report: &mut Report) {
     for system in SYSTEMS {
         report.step(&format!("portability: {system}, the library and the bindings"), || {
             run(check(system)?.arg("--package=tenure"))?;
-            // sqlx needs a later Rust.
-            run(check(system)?.args(["--package=tenure-lite", "--features=js,redis-rs"]))?;
+            run(check(system)?.args(["--package=tenure-lite", "--all-features"]))?;
             let packages = ["tenure", "tenure-python", "tenure-c", "tenure-c-client"];
             let packages = packages.map(|name| format!("--package={name}"));
             run(check(system)?.args(packages).arg("--all-features"))
@@ -37,20 +35,8 @@ pub(crate) fn steps(report: &mut Report) {
     report.step("portability: the embedding examples for macOS", embedding_examples);
     report.step("portability: the command for Windows is refused", refuses_the_command);
     for name in MICROCONTROLLERS {
-        report.step(&format!("portability: {name}"), || {
-            build_no_std(name, "core", &["--package=tenure-c", "--no-default-features"])?;
-            // The dialects' feature `pauses` needs an allocator.
-            build_no_std(name, "core,alloc", &["--all-features"])
-        });
+        report.step(&format!("portability: {name}"), || cross::build_for(name));
     }
-}
-
-/// Builds the `no_std` crates for a microcontroller, with only these standard `libraries`.
-fn build_no_std(target: &str, libraries: &str, features: &[&str]) -> Result<()> {
-    let mut build = cargo("build", target)?;
-    // `-Zbuild-std` is unstable, so a stable compiler needs `RUSTC_BOOTSTRAP`.
-    build.env("RUSTC_BOOTSTRAP", "1").arg(format!("-Zbuild-std={libraries}"));
-    run(build.args(CRATES).args(features))
 }
 
 /// Checks that a build of the command for Windows fails with one error, which names that system.
@@ -68,7 +54,8 @@ fn refuses_the_command() -> Result<()> {
 
 /// Returns `cargo check` for `system`, with warnings as errors.
 fn check(system: &str) -> Result<Command> {
-    let mut check = cargo("check", system)?;
+    let mut check = toolchain::cargo("check", system, "std");
+    check.arg("--keep-going").env("CARGO_TARGET_DIR", target().join("portability"));
     check.arg(format!("--config=target.{system}.rustflags=['-Dwarnings']"));
     // The stable ABI needs no interpreter of the target.
     check.env("PYO3_NO_PYTHON", "1");

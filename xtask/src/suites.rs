@@ -5,10 +5,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::{
-    behaviour, bench, bindings, budgets, c, chaos, check, ci, compat,
-    cross::{self, Compiler},
-    crowd, determinism, dist, drivers, elections, examples, failover, firmware, fuzz,
-    install_table, interop,
+    behaviour, bench, bindings, budgets, c, chaos, check, ci, compat, cross, crowd, determinism,
+    dist, drivers, elections, examples, failover, firmware, fuzz, install_table, interop,
     languages::{dotnet, go},
     lite, model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
@@ -292,11 +290,10 @@ fn command_tests(report: &mut Report, module: &str, step: &str) {
 }
 
 fn embedded(report: &mut Report) {
-    let compiler = Compiler::find();
-    cross::steps(report, compiler);
-    determinism::step(report, compiler);
-    firmware::steps(report, compiler);
-    c::firmware::steps(report, compiler);
+    cross::steps(report);
+    determinism::step(report);
+    firmware::steps(report);
+    c::firmware::steps(report);
     budgets::check_flash(report);
     c::kit::steps(report);
 }

@@ -12,11 +12,12 @@ use tenure_servers::{etcd, redis};
 
 use crate::{
     build_tools::{self, C_COMPILER, NODE, NPM, WASM_OPT, WASM_TARGET},
-    cross::Compiler,
+    cross::WASM,
     jobs::{Harness, Job, Queues, virtual_time},
     report::Report,
     setup,
     shell::{self, command, root, run, target},
+    toolchain,
 };
 
 /// The WebAssembly modules. Each is built with the feature of its name, but `tenure` with `full`.
@@ -238,9 +239,9 @@ fn compile_bindgen() -> Result<()> {
 
 fn compile_module(name: &str) -> Result<()> {
     let features = if name == "tenure" { "full" } else { name };
-    let mut cargo = Compiler::for_wasm().with_libraries("build", "core,alloc");
-    cargo.args(["--package", "tenure-wasm", "--target", "wasm32-unknown-unknown", "--locked"]);
-    cargo.args(["--profile", "wasm", "--no-default-features", "--features", features]);
+    let mut cargo = toolchain::cargo("build", WASM, "core,alloc");
+    cargo.args(["--package", "tenure-wasm", "--profile", "wasm"]);
+    cargo.args(["--no-default-features", "--features", features]);
     let rustflags = format!("target.wasm32-unknown-unknown.rustflags = {RUSTFLAGS:?}");
     cargo.args(["--config", &rustflags, "--config", KEEP_NAMES]);
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;

@@ -8,7 +8,7 @@ use super::{
     tools::{rustc, version},
 };
 use crate::{
-    cross::Compiler,
+    cross::WASM,
     shell::{command, output},
 };
 
@@ -28,11 +28,7 @@ pub(super) fn measure() -> Result<Vec<Row>> {
     let printed = output(command("node").arg("bindings-wasm/tests/budgets/bundles.mjs"))?;
     let bundles: Bundles = serde_json::from_str(&printed)?;
 
-    let compiler = Compiler::for_wasm();
-    let mut tools = vec![
-        rustc(compiler.rustc(), compiler == Compiler::Rustup)?,
-        version("wasm-opt", command("wasm-opt"))?,
-    ];
+    let mut tools = vec![rustc(WASM)?, version("wasm-opt", command("wasm-opt"))?];
     tools.extend(bundles.tools);
     let tools = tools.join(", ");
 

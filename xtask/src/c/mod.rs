@@ -36,7 +36,6 @@ use self::{
     toolchain::{clean, folder, prefix},
 };
 use crate::{
-    cross::Compiler,
     jobs::{Harness, Job, Queues},
     python,
     report::{self, Report},
@@ -56,7 +55,7 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
         ["wasm"] => wasm::build().map(|module| println!("{}", module.display())),
         ["firmware"] => {
             setup::require("embedded")?;
-            report::of(|report| firmware::steps(report, Compiler::find()))
+            report::of(firmware::steps)
         }
         ["kit"] => {
             setup::require("embedded")?;

@@ -1,7 +1,6 @@
 //! Tests the client with its Rust code instrumented too.
 //!
-//! TSan needs the standard library rebuilt from source, or it misses the synchronisation there. The
-//! toolchain of the portability checks has that source.
+//! TSan needs the standard library rebuilt from source, or it misses the synchronisation there.
 
 use std::{env::consts::ARCH, fs, path::PathBuf};
 
@@ -14,10 +13,7 @@ use super::{
     parallel,
     toolchain::{C, SANITISED, clean, compiled, folder},
 };
-use crate::{
-    oldest_rust,
-    shell::{command, output, run},
-};
+use crate::shell::{cargo, command, output, run};
 
 #[derive(Clone, Copy)]
 pub(super) enum Sanitiser {
@@ -68,7 +64,7 @@ impl Sanitiser {
         };
         let target = format!("{ARCH}-unknown-linux-gnu");
         let built = folder().with_file_name(format!("c-client-{name}"));
-        let mut build = oldest_rust::cargo("rustc", &target)?;
+        let mut build = cargo(["rustc", "--locked", "--target", &target]);
         build.args(["--package=tenure-c-client", "--lib", "--crate-type=staticlib"]).args(options);
         build.arg("--no-default-features").env("CARGO_TARGET_DIR", &built);
         // Sanitisers are unstable, and a released compiler accepts them only with this variable.

@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use anyhow::Result;
 
 use crate::{
-    cross::Compiler,
     shell::{run, target},
+    toolchain,
 };
 
 pub(crate) const TARGET: &str = "wasm32-unknown-unknown";
 
 /// Builds the module, and returns its [`path`].
 pub(crate) fn build() -> Result<PathBuf> {
-    let mut cargo = Compiler::for_wasm().subcommand("rustc");
+    let mut cargo = toolchain::cargo("rustc", TARGET, "core");
     cargo.args(["--package", "tenure-c", "--lib", "--crate-type=cdylib", "--no-default-features"]);
-    cargo.args(["--target", TARGET, "--profile", "wasm", "--locked"]);
+    cargo.args(["--profile", "wasm"]);
     run(cargo.env("CARGO_TARGET_DIR", target().join("cross")))?;
     Ok(path())
 }

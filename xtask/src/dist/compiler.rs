@@ -1,11 +1,10 @@
-//! Chooses the Rust toolchain for a target, and sets the environment of its release builds.
+//! Sets the environment of the release builds for a target.
 //!
 //! For Linux, zig compiles the C code and links, because it has musl and old releases of glibc for
 //! every processor.
 
 use std::{
     env::{self, consts::EXE_SUFFIX},
-    ffi::OsString,
     fs, iter,
     path::{Path, PathBuf},
     process::Command,
@@ -18,9 +17,9 @@ use super::{
     platform::{Platform, System},
 };
 use crate::{
-    oldest_rust,
     setup::DIST_TOOLS,
     shell::{self, command, output, root, run},
+    toolchain,
 };
 
 /// The minor version of the oldest glibc that the wheel and the C libraries load on.
@@ -35,21 +34,15 @@ pub(super) struct Compiler {
 }
 
 impl Compiler {
-    /// Returns the toolchain in use if it has the target, and otherwise the one that `cargo xtask
-    /// setup portability` installs.
+    /// Returns the toolchain in use, if it can build for `platform`.
     pub(super) fn find(platform: Platform) -> Result<Self> {
         let triple = platform.triple();
-        let sysroot = sysroot_of(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()))?;
-        if sysroot.join("lib/rustlib").join(&triple).join("lib").exists() {
-            return Ok(Self { platform, sysroot, builds_std: false });
-        }
         ensure!(
-            cfg!(target_os = "linux") && oldest_rust::is_installed(),
-            "Rust has no standard library for {triple}: run `rustup target add {triple}`, or on \
-             Linux `cargo xtask setup portability`"
+            toolchain::can_build(&[&triple]),
+            "Rust has no standard library for {triple}: run `rustup target add {triple}`"
         );
-        let sysroot = sysroot_of(oldest_rust::prefix().join("bin/rustc").into())?;
-        Ok(Self { platform, sysroot, builds_std: true })
+        let sysroot = output(toolchain::rustc().arg("--print=sysroot"))?.trim().into();
+        Ok(Self { platform, sysroot, builds_std: !toolchain::has_target(&triple) })
     }
 
     /// Returns `cargo rustc` for the target.
@@ -110,9 +103,7 @@ impl Compiler {
             .collect();
 
         if self.builds_std {
-            // A stable compiler accepts the unstable option only with this variable. The library
-            // path belongs to the other toolchain.
-            build.arg("-Zbuild-std").env("RUSTC_BOOTSTRAP", "1").env_remove("LD_LIBRARY_PATH");
+            toolchain::build_std(&mut build, "std,panic_abort,panic_unwind");
             // Only rustup's standard library comes with the C runtime's start files.
             flags.push("-Clink-self-contained=no".into());
         }
@@ -164,11 +155,6 @@ fn renamed_folders() -> Result<Vec<String>> {
     let movable = [(folders::build(), "target"), (shell::tools().canonicalize()?, "tools")];
     folders.extend(movable.into_iter().filter(|(folder, _)| !folder.starts_with(root())));
     Ok(folders.iter().map(|(from, to)| format!("{}={to}", from.display())).collect())
-}
-
-fn sysroot_of(rustc: OsString) -> Result<PathBuf> {
-    let mut rustc = command(rustc);
-    Ok(output(rustc.env_remove("LD_LIBRARY_PATH").arg("--print=sysroot"))?.trim().into())
 }
 
 /// Writes a script that runs zig with these `arguments` before its own.

@@ -10,7 +10,6 @@ use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
 use crate::{
-    cross::Compiler,
     setup,
     shell::{self, command, output, root, run},
 };
@@ -69,9 +68,6 @@ impl Machine {
             run(command("chmod").arg("+x").arg(stub))?;
         }
 
-        if Compiler::for_wasm() == Compiler::Distribution {
-            self.add_tools(&["rust-lld"])?;
-        }
         self.add_tools(&RUST_TOOLS)
     }
 

@@ -48,8 +48,7 @@ fn named_by(arguments: &str, present: &[&str]) -> Result<Vec<String>> {
         ensure!(tool.contains("Debian: ") && tool.contains("macOS: "), "no advice: {tool}");
         names.extend(tool.trim().split([' ', ',', '\n']).next().map(String::from));
     }
-    // Ignore "Rust's target …". Debian's compiler is found without the `PATH`, so whether that
-    // entry appears depends on the machine.
+    // Ignore "Rust's target …". Whether that entry appears depends on the machine's toolchain.
     names.retain(|name| name != "Rust's");
     Ok(names)
 }

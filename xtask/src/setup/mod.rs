@@ -33,14 +33,17 @@ use self::{
     sdk::Sdk,
     system::Package,
 };
-use crate::{cross, oldest_rust};
+use crate::{cross, toolchain};
 
 /// Something that a suite needs besides Rust.
 #[derive(Clone, Copy)]
 enum Need {
     System(&'static [Package]),
     CrossTargets,
-    PortableRust,
+    /// The standard libraries of Windows and macOS.
+    SystemTargets,
+    /// The source of the standard library.
+    RustSource,
     ProofRust,
     Z3,
     Sdk(Sdk),
@@ -145,9 +148,9 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             System(system::LWIP),
             System(NODE),
             CrossTargets,
-            Need::PortableRust,
+            Need::RustSource,
         ],
-        "c-kit" => vec![Need::PortableRust],
+        "c-kit" => vec![Need::RustSource],
         "dotnet" => all(
             &["redis", "postgres", "mysql"],
             &[System(system::DOTNET_DRIVERS), Need::Sdk(DOTNET)],
@@ -176,9 +179,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             ],
         )?,
         "install" => all(&["dotnet"], &[System(NODE), System(system::BINARYEN), CrossTargets])?,
-        "portability" => {
-            all(&["redis", "dist-tools"], &[System(system::WINE), Need::PortableRust])?
-        }
+        "portability" => all(
+            &["redis", "dist-tools"],
+            &[System(system::WINE), Need::SystemTargets, Need::RustSource],
+        )?,
         "failover" => {
             all(&["redis", "postgres", "etcd"], &[System(ZOOKEEPER), System(system::HAPROXY)])?
         }
@@ -201,7 +205,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],
-            &[System(system::RELEASE_CHECKS), System(CMAKE), Need::PortableRust],
+            &[System(system::RELEASE_CHECKS), System(CMAKE), Need::RustSource],
         )?,
         "ci" => all(&CI, &[System(CURATOR)])?,
         "long" => all(
@@ -235,26 +239,11 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
     let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?.concat();
     let mut packages = Vec::new();
     for need in &needs {
-        match need {
-            Need::System(list) => packages.extend(system::missing(list)),
-            Need::CrossTargets => packages.extend(cross::add_targets()),
-            Need::Sdk(_)
-            | Need::PortableRust
-            | Need::ProofRust
-            | Need::Z3
-            | Need::Moto
-            | Need::DistTools
-            | Need::Actionlint
-            | Need::Python
-            | Need::Npm(_)
-            | Need::Cargo(_)
-            | Need::Server(_) => {}
+        if let Need::System(list) = need {
+            packages.extend(system::missing(list));
         }
     }
     system::install(packages)?;
-    if needs.iter().any(|need| matches!(need, Need::CrossTargets)) {
-        system::install(cross::missing_linker().as_deref().into_iter().collect())?;
-    }
 
     // npm takes about as long as the rest and uses one core, so it runs in parallel.
     let (npm, others): (Vec<_>, Vec<_>) =
@@ -269,9 +258,11 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
 fn install_locally(needs: &[Need]) -> Result<()> {
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
-            Need::System(_) | Need::CrossTargets => {}
+            Need::System(_) => {}
             Need::Sdk(sdk) => sdk.install()?,
-            Need::PortableRust => oldest_rust::install()?,
+            Need::CrossTargets => toolchain::add_targets(&cross::TARGETS)?,
+            Need::SystemTargets => toolchain::add_targets(&toolchain::SYSTEMS)?,
+            Need::RustSource => toolchain::add_source()?,
             Need::ProofRust => proof_rust::install()?,
             Need::Z3 => Z3.install()?,
             Need::Python => local::install_python()?,
@@ -301,10 +292,13 @@ impl Need {
     fn missing(&self) -> Vec<String> {
         let (present, name) = match self {
             Self::System(list) => return system::missing(list).map(String::from).collect(),
-            Self::CrossTargets => (cross::is_installed(), "Rust for thumbv7m and wasm32".into()),
-            Self::PortableRust => {
-                (oldest_rust::is_installed(), "Rust for Windows and macOS".into())
+            Self::CrossTargets => {
+                (toolchain::can_build(&cross::TARGETS), "Rust for thumbv7m and wasm32".into())
             }
+            Self::SystemTargets => {
+                (toolchain::can_build(&toolchain::SYSTEMS), "Rust for Windows and macOS".into())
+            }
+            Self::RustSource => (toolchain::source().is_some(), "rust-src".into()),
             Self::ProofRust => (proof_rustc().is_ok(), format!("Rust {}", proof_rust::VERSION)),
             Self::Z3 => (Z3.is_installed(), "z3".into()),
             Self::Sdk(sdk) => (sdk.program().is_ok(), sdk.name.into()),

@@ -2,14 +2,14 @@
 
 use std::{fs, path::PathBuf, process::Command};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use tenure_servers::redis;
 
 use crate::{
     behaviour::LOAD_CASE,
-    oldest_rust,
     report::Report,
-    shell::{command, root, run, target},
+    shell::{cargo, command, root, run, target},
+    toolchain,
 };
 
 const TARGET: &str = "x86_64-pc-windows-gnu";
@@ -35,7 +35,7 @@ pub(crate) fn steps(report: &mut Report) {
         let server = redis::start(
             &[password, ["--appendonly", "yes"], ["--appendfsync", "always"]].concat(),
         )?;
-        ready = Some((server, [tests()?, tests()?, tests()?]));
+        ready = Some((server, [tests(), tests(), tests()]));
         Ok(())
     });
     let Some((server, [mut file, mut memory, mut redis])) = ready else { return };
@@ -56,20 +56,20 @@ fn prepare() -> Result<()> {
     shims.args(["-c", "-Wall", "-Werror"]).arg(root().join("xtask/src/wine/shims.c"));
     run(shims.arg("-o").arg(folder().join("shims.o")))?;
     // `-Zbuild-std` does not build these two parts of the standard library.
+    let source = toolchain::source().context("run `cargo xtask setup portability`")?;
     for name in ["rsbegin", "rsend"] {
-        let source = format!("lib/rustlib/src/rust/library/rtstartup/{name}.rs");
-        let mut rustc = oldest_rust::program("rustc")?;
+        let mut rustc = toolchain::rustc();
         rustc.env("RUSTC_BOOTSTRAP", "1").args(["--target", TARGET, "--emit=obj", "--out-dir"]);
-        run(rustc.arg(folder()).arg(oldest_rust::prefix().join(source)))?;
+        run(rustc.arg(folder()).arg(source.join(format!("rtstartup/{name}.rs"))))?;
     }
     run(wine("wine").args(["wineboot", "--init"]))
 }
 
 /// Returns `cargo test` for all the test programs, so that the steps share one build.
-fn tests() -> Result<Command> {
-    let mut test = oldest_rust::cargo("test", TARGET)?;
-    // conda-forge has no standard library for this target.
-    test.env("RUSTC_BOOTSTRAP", "1").args(["-Zbuild-std", "--no-fail-fast"]);
+fn tests() -> Command {
+    let mut test = cargo(["test", "--locked", "--no-fail-fast", "--target", TARGET]);
+    test.env("CARGO_TARGET_DIR", target().join("portability"));
+    toolchain::build_std(&mut test, "std,panic_unwind");
     let folder = folder().display().to_string();
     let shims = format!("-Zpre-link-arg={folder}/shims.o");
     let settings = [
@@ -82,7 +82,7 @@ fn tests() -> Result<Command> {
     test.args(["store", "file", "catalogue"].map(|name| format!("--package=tenure-{name}")));
     test.args(["--no-default-features", "--features=tenure-catalogue/redis"]);
     test.args(["--lib", "--test=integration", "--test=stores", "--", "--skip", LOAD_CASE]);
-    Ok(test)
+    test
 }
 
 fn wine(program: &str) -> Command {

@@ -9,7 +9,7 @@ use super::relay::Traffic;
 const READY: u8 = b'Z';
 
 /// The types of `CommandComplete` and `ErrorResponse`, one of which ends each statement.
-const STATEMENT_ENDS: [u8; 2] = [b'C', b'E'];
+const STATEMENT_ENDS: [u8; 2] = *b"CE";
 
 #[derive(Clone, Copy)]
 pub(super) enum Store {

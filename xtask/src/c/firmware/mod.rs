@@ -11,7 +11,6 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use self::project::Project;
 use crate::{
-    cross::Compiler,
     report::Report,
     shell::{command, output},
 };
@@ -34,9 +33,9 @@ const MAX_RAM: u64 = 4 * 1024;
 /// The bytes of stack that `docs/guide/firmware-c.md` tells users to allow.
 const MAX_STACK: u64 = 2560;
 
-pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
+pub(crate) fn steps(report: &mut Report) {
     report.step("C firmware: a lock with a password and a prefix", || {
-        let [whole, used] = measure(compiler)?;
+        let [whole, used] = measure()?;
         println!("the firmware: {whole:?}\nTenure: {used:?}");
         ensure!(used.ram <= MAX_RAM, "{} bytes of RAM, but {MAX_RAM} are allowed", used.ram);
         ensure!(
@@ -46,26 +45,26 @@ pub(crate) fn steps(report: &mut Report, compiler: Compiler) {
         );
         Ok(())
     });
-    report.step("C firmware: CMake names what is missing", || project::explains_errors(compiler));
-    report.step("C firmware: rebuilds, and the panic hook", || rebuild::with_a_panic(compiler));
+    report.step("C firmware: CMake names what is missing", project::explains_errors);
+    report.step("C firmware: rebuilds, and the panic hook", rebuild::with_a_panic);
 }
 
 /// Builds the firmware and runs it against Redis, which takes about a minute. Returns what all of
 /// it uses, and Tenure's share, which includes the routines that it takes from the toolchain.
-pub(crate) fn measure(compiler: Compiler) -> Result<[Usage; 2]> {
-    let firmware = build(compiler)?;
+pub(crate) fn measure() -> Result<[Usage; 2]> {
+    let firmware = build()?;
     let [whole, own] = static_usage(&firmware)?;
     let [main_stack, stack] = lock::run(&firmware)?.map(u64::from);
     Ok([Usage { stack, ..whole }, Usage { stack: stack - main_stack, ..own }])
 }
 
 /// Returns only the flash of [`measure`], without running the firmware.
-pub(crate) fn flash(compiler: Compiler) -> Result<[u64; 2]> {
-    Ok(static_usage(&build(compiler)?)?.map(|usage| usage.flash))
+pub(crate) fn flash() -> Result<[u64; 2]> {
+    Ok(static_usage(&build()?)?.map(|usage| usage.flash))
 }
 
-fn build(compiler: Compiler) -> Result<PathBuf> {
-    Project::with_the_kit(compiler)?.build("lock")
+fn build() -> Result<PathBuf> {
+    Project::with_the_kit()?.build("lock")
 }
 
 /// Returns the flash and RAM of the whole firmware, and of that without the program's own objects.

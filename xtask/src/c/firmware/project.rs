@@ -9,9 +9,11 @@ use anyhow::{Result, ensure};
 
 use crate::{
     c::kit,
-    cross::Compiler,
     shell::{command, output, root, run, target},
+    toolchain,
 };
+
+const TARGET: &str = "thumbv7m-none-eabi";
 
 pub(super) fn folder() -> PathBuf {
     target().join("c-firmware")
@@ -20,29 +22,23 @@ pub(super) fn folder() -> PathBuf {
 /// A configured build folder.
 pub(super) struct Project {
     build: PathBuf,
-    compiler: Compiler,
 }
 
 impl Project {
     /// Configures the project of `repository` in `name` below [`folder`].
-    pub(super) fn configure(
-        repository: &Path,
-        name: &str,
-        generator: &str,
-        compiler: Compiler,
-    ) -> Result<Self> {
-        let project = Self { build: folder().join(name), compiler };
+    pub(super) fn configure(repository: &Path, name: &str, generator: &str) -> Result<Self> {
+        let project = Self { build: folder().join(name) };
         // CMake refuses a cache that was made for another source folder.
         run(project.configuration(repository).args(["--fresh", "-G", generator]))?;
         Ok(project)
     }
 
     /// Configures the project with a kit that has the board's object.
-    pub(super) fn with_the_kit(compiler: Compiler) -> Result<Self> {
+    pub(super) fn with_the_kit() -> Result<Self> {
         let kit = folder().join("kit");
-        kit::files::write_for("thumbv7m-none-eabi", &kit)?;
+        kit::files::write_for(TARGET, &kit)?;
 
-        let project = Self { build: folder().join("build"), compiler };
+        let project = Self { build: folder().join("build") };
         let mut cmake = project.configuration(root());
         run(cmake.args(["--fresh", "-G", "Ninja"]).arg(format!("-DTENURE_KIT={}", kit.display())))?;
         Ok(project)
@@ -50,7 +46,7 @@ impl Project {
 
     /// Builds a program, and returns its path.
     pub(super) fn build(&self, program: &str) -> Result<PathBuf> {
-        run(self.cmake().arg("--build").arg(&self.build).args(["--target", program]))?;
+        run(cmake().arg("--build").arg(&self.build).args(["--target", program]))?;
         Ok(self.build.join(program))
     }
 
@@ -68,28 +64,23 @@ impl Project {
 
     /// Returns the CMake command that configures the project of `repository`.
     fn configuration(&self, repository: &Path) -> Command {
-        let mut cmake = self.cmake();
+        let mut cmake = cmake();
         cmake.arg("-S").arg(repository.join("tests/system/firmware-c")).arg("-B").arg(&self.build);
-        cmake.arg(match self.compiler {
-            Compiler::Rustup => "-UTENURE_CARGO",
-            Compiler::Distribution => "-DTENURE_CARGO=/usr/bin/cargo",
-        });
-        cmake
-    }
-
-    fn cmake(&self) -> Command {
-        let mut cmake = command("cmake");
-        cmake.current_dir(std::env::temp_dir());
-        if self.compiler == Compiler::Distribution {
-            cmake.env_remove("LD_LIBRARY_PATH").env("RUSTC", "/usr/bin/rustc");
-            cmake.env("RUSTC_BOOTSTRAP", "1").env("CARGO_UNSTABLE_BUILD_STD", "core");
-        }
         cmake
     }
 }
 
+fn cmake() -> Command {
+    let mut cmake = command("cmake");
+    cmake.current_dir(std::env::temp_dir());
+    if !toolchain::has_target(TARGET) {
+        toolchain::build_std(&mut cmake, "core");
+    }
+    cmake
+}
+
 /// Checks that CMake fails with useful advice for each wrong option.
-pub(super) fn explains_errors(compiler: Compiler) -> Result<()> {
+pub(super) fn explains_errors() -> Result<()> {
     for (option, advice) in [
         ("-DTENURE_RUST_TARGET=", "set TENURE_RUST_TARGET"),
         ("-DTENURE_RUST_TARGET=cortex-m3", "cannot build for cortex-m3"),
@@ -98,7 +89,7 @@ pub(super) fn explains_errors(compiler: Compiler) -> Result<()> {
         ("-DTENURE_CARGO=/missing/cargo", "cargo was not found"),
     ] {
         let build = tempfile::tempdir()?;
-        let mut cmake = Project { build: build.path().into(), compiler }.configuration(root());
+        let mut cmake = Project { build: build.path().into() }.configuration(root());
         let ended = cmake.arg(option).env_remove("CARGO_UNSTABLE_BUILD_STD").output()?;
         let error = String::from_utf8_lossy(&ended.stderr);
         let error = error.split_whitespace().collect::<Vec<_>>().join(" ");

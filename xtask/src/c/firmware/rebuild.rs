@@ -9,10 +9,7 @@ use super::{
     modem::{ACQUIRE, Device},
     project::{Project, folder},
 };
-use crate::{
-    cross::Compiler,
-    shell::{root, source_files},
-};
+use crate::shell::{root, source_files};
 
 /// The file, and the function in it, into which the panic is inserted.
 const FILE: &str = "bindings-c/src/version.rs";
@@ -23,7 +20,7 @@ const NO_HOOK: u32 = 0;
 const HOOK: u32 = 1;
 const REMOVED_HOOK: u32 = 2;
 
-pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
+pub(super) fn with_a_panic() -> Result<()> {
     let copy = folder().join("source copy");
     let source = fs::read_to_string(root().join(FILE))?;
     ensure!(source.contains(FUNCTION), "{FILE} lacks `{FUNCTION}`");
@@ -31,7 +28,7 @@ pub(super) fn with_a_panic(compiler: Compiler) -> Result<()> {
     for generator in ["Unix Makefiles", "Ninja"] {
         // Without the panic, the firmware exits normally, and a second build does nothing.
         update(&copy)?;
-        let project = Project::configure(&copy, &format!("with {generator}"), generator, compiler)?;
+        let project = Project::configure(&copy, &format!("with {generator}"), generator)?;
         let firmware = project.build("app")?;
         project.exports_only_its_api()?;
         call(&firmware, HOOK)?.reports("exited")?;

@@ -6,7 +6,7 @@
 pub(crate) mod files;
 pub(super) mod lwip;
 mod newcomer;
-pub(crate) mod object;
+mod object;
 pub(crate) mod processors;
 pub(super) mod programs;
 

@@ -1,33 +1,18 @@
 //! Builds the sans-IO library with only the functions that the kit ships, as one object file.
 
-use std::{path::PathBuf, process::Command};
+use std::path::PathBuf;
 
 use anyhow::Result;
 
 use crate::{
-    cross::{self, Compiler},
-    oldest_rust,
-    shell::{cargo, run, target},
+    shell::{run, target},
+    toolchain,
 };
-
-/// Returns the compiler that [`build`] uses for `triple`.
-pub(crate) fn rustc(triple: &str) -> Result<Command> {
-    if cross::has_target(triple) {
-        Ok(Compiler::Rustup.rustc())
-    } else {
-        oldest_rust::program("rustc")
-    }
-}
 
 /// Builds the object for the Rust target `triple`, and returns its path.
 pub(super) fn build(triple: &str) -> Result<PathBuf> {
-    let mut build;
-    if cross::has_target(triple) {
-        build = cargo(["rustc", "--locked", "--target", triple]);
-    } else {
-        build = oldest_rust::cargo("rustc", triple)?;
-        // `-Zbuild-std` is unstable, and a released compiler accepts it only with this variable.
-        build.env("RUSTC_BOOTSTRAP", "1").arg("-Zbuild-std=core");
+    let mut build = toolchain::cargo("rustc", triple, "core");
+    if !toolchain::has_target(triple) {
         // The object would otherwise call generic functions in `compiler_builtins`, which LTO leaves out.
         build.env("RUSTFLAGS", "-Zshare-generics=no");
     }
