@@ -4,7 +4,6 @@ import { execFile } from "node:child_process";
 import { copyFile, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { argv, execPath } from "node:process";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { assertServes, bindingsType, factory } from "./bindgen/glue.mjs";
@@ -15,8 +14,7 @@ const nodeModules = resolve(argv[2]);
 const folder = resolve(argv[3]);
 const modules = argv.slice(4);
 const read = (name) => readFile(join(folder, name), "utf8");
-// Debian 12 has Node 18, which lacks `import.meta.dirname`.
-process.chdir(fileURLToPath(new URL(".", import.meta.url)));
+process.chdir(import.meta.dirname);
 
 /** The text of a file that provides the module `name` when it is imported. `load` evaluates to the compiled module. */
 const provider = (name, imports, load) => `import { createBindings } from "../glue/${name}.js";

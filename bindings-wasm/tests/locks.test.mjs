@@ -60,7 +60,6 @@ test("ifAvailable gives null while somebody else has it", patience, async () => 
   const lease = await locks.acquire("nightly");
   assert.equal(await locks.request("nightly", { ifAvailable: true }, (other) => other), null);
   assert.equal(await locks.acquire("nightly", { ifAvailable: true }), null);
-  // What `await using` does, which Node 20 does not know yet.
   await lease[Symbol.asyncDispose]();
   const next = await locks.acquire("nightly", { ifAvailable: true });
   await next.release();

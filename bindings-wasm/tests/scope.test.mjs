@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { transform } from "esbuild";
 import { LockManager, StoreError, memory } from "tenure";
 import { checkpoint, explorePauses, lose } from "tenure/testing";
 import { detach, release } from "tenure/ticket";
@@ -12,10 +11,10 @@ import { skipper } from "./skip-time.mjs";
 const limit = { timeout: 60_000 };
 const TTL = 3_600_000;
 
-// Node 20 does not know the syntax.
-const SOURCE = "async function inScope(acquiring, work) { await using lease = await acquiring; await work(lease); }";
-const { code } = await transform(SOURCE, { target: "es2022" });
-const inScope = new Function(`${code}; return inScope;`)();
+async function inScope(acquiring, work) {
+  await using lease = await acquiring;
+  await work(lease);
+}
 
 const KINDS = {
   "an exclusive lease": ["", "job", {}],
@@ -44,7 +43,8 @@ async function lossIn(t, run, event, skip) {
   const store = memory();
   let releaseReply;
   const answerRelease = (reply) => (releaseReply = reply);
-  const ask = async (call) => (call.request.kind === "release" && releaseReply ? releaseReply() : store.ask(call));
+  const ask = async (call) =>
+    call.request.kind.startsWith("release") && releaseReply ? releaseReply() : store.ask(call);
   const locks = new LockManager({ ...store, ask }, { ttl: TTL, onError() {} });
   t.after(() => locks.close());
 

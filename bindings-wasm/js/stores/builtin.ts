@@ -15,7 +15,7 @@ export function builtin<Name extends keyof Modules>(name: Name): Modules[Name] {
   const found = globalThis.process?.getBuiltinModule?.(name);
   if (!found) {
     throw new TypeError(
-      "this address needs TCP or files: use Node 20.16 or later, Bun, Deno, or Workers with nodejs_compat, " +
+      "this address needs TCP or files: use Node, Bun, Deno, or Workers with nodejs_compat, " +
         "or a store that is reached over https://",
     );
   }
