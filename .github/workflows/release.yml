@@ -12,7 +12,7 @@ permissions:
 
 env:
   # The same in every workflow. A test of xtask checks that.
-  RUST_VERSION: 1.95.0
+  RUST_VERSION: 1.100.1
 
 jobs:
   dist:
@@ -70,6 +70,9 @@ jobs:
       - run: rustup target add ${{ matrix.rust-targets }}
       - if: matrix.setup == 'dist-build'
         uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: cargo xtask setup ${{ matrix.setup }}
       - run: cargo xtask dist ${{ matrix.targets }}
       - uses: actions/setup-python@v6
@@ -97,6 +100,9 @@ jobs:
           path: target/dist
       - run: rustup toolchain install --no-self-update "$RUST_VERSION" && rustup default "$RUST_VERSION"
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: cargo xtask setup dist-build
       - run: cargo xtask dist nuget
       - uses: actions/setup-python@v6

@@ -12,7 +12,7 @@ permissions:
 
 env:
   # The same in every workflow. A test of xtask checks that.
-  RUST_VERSION: 1.95.0
+  RUST_VERSION: 1.100.1
 
 jobs:
   quick:

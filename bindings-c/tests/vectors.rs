@@ -159,7 +159,7 @@ type Settings = (
 );
 
 fn config_of(config: LeaseConfig) -> tenure_config {
-    let bytes = postcard::to_stdvec(&config).unwrap();
+    let bytes = postcard::to_vec(&config).unwrap();
     let (term, grace, drift, quantum, margin, attempt_timeout, floor, ceiling, waiting, assurance): Settings =
         postcard::from_bytes(&bytes).unwrap();
     tenure_config {

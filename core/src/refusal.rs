@@ -100,7 +100,7 @@ impl FastPollers {
 
         let one_more =
             |count: usize| count.checked_add(1).filter(|it| *it <= Refusal::MAX_FAST_POLLERS);
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).ok()?;
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).ok()?;
         Some(FastPoller(self))
     }
 }

@@ -58,7 +58,7 @@ fn a_stored_trace_replays() {
     assert!(format!("{last:?}").contains("Closed"), "{recorded:#?}");
 
     // The trace survives serialisation.
-    let bytes = postcard::to_stdvec(&(config, &recorded)).unwrap();
+    let bytes = postcard::to_vec(&(config, &recorded)).unwrap();
     let (config, stored): (LeaseConfig, Vec<Step>) = postcard::from_bytes(&bytes).unwrap();
     assert_eq!(stored, recorded);
 
@@ -78,7 +78,7 @@ fn retry_refusals_is_recorded_without_another_field() {
         [(0, Term, false), (1, Session, false), (2, Term, true), (3, Session, true)]
     {
         let config = config().retry_refusals(retry).assurance(assurance).build().unwrap();
-        let bytes = postcard::to_stdvec(&config).unwrap();
+        let bytes = postcard::to_vec(&config).unwrap();
         assert_eq!(bytes.last(), Some(&last_byte));
         let read: LeaseConfig = postcard::from_bytes(&bytes).unwrap();
         assert_eq!((read.assurance(), read.retry_refusals()), (assurance, retry));
@@ -87,8 +87,8 @@ fn retry_refusals_is_recorded_without_another_field() {
 
 #[test]
 fn deserialising_rejects_invalid_values() {
-    let bytes = postcard::to_stdvec(&0_u64).unwrap();
+    let bytes = postcard::to_vec(&0_u64).unwrap();
     assert!(postcard::from_bytes::<Token>(&bytes).is_err());
-    let bytes = postcard::to_stdvec(&LeaseConfig::builder().ttl(span(0))).unwrap();
+    let bytes = postcard::to_vec(&LeaseConfig::builder().ttl(span(0))).unwrap();
     assert!(postcard::from_bytes::<LeaseConfig>(&bytes).is_err());
 }

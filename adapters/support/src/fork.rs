@@ -41,7 +41,7 @@ struct Delay(());
 impl Delay {
     fn begin() -> Self {
         let process = u64::from(process::id()) << 32;
-        let _ = DELAYS.fetch_update(SeqCst, SeqCst, |all| Some(process | (own_delays(all) + 1)));
+        let _ = DELAYS.try_update(SeqCst, SeqCst, |all| Some(process | (own_delays(all) + 1)));
         Self(())
     }
 }
@@ -72,7 +72,7 @@ fn register() {
     /// Counts the end of a fork. The count stops at 0, because a fork that began before the
     /// registration may run only this handler.
     extern "C" fn in_parent() {
-        let _ = FORKS.fetch_update(SeqCst, SeqCst, |forks| forks.checked_sub(1));
+        let _ = FORKS.try_update(SeqCst, SeqCst, |forks| forks.checked_sub(1));
     }
 
     /// Resets the counts, because the other threads and their work do not exist in the child.

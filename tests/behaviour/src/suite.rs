@@ -43,7 +43,6 @@ static OWN_SERVERS: Semaphore = Semaphore::const_new(4);
 ///
 /// Call it first in `main`: some cases start the program again as a second lock holder.
 /// It raises a low limit of open files, or else runs fewer cases at once.
-#[must_use]
 pub fn run(subjects: &[Subject]) -> ExitCode {
     if let Some(outcome) = other_process::hold(subjects) {
         return outcome;

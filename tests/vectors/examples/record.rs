@@ -68,7 +68,7 @@ fn encode_rule<R: Rule<Arguments: Copy, Call: Copy>>(
     let trace = R::create(arguments).context("invalid arguments").and_then(|mut rule| {
         let steps: Vec<_> = calls.into_iter().map(|call| (call, rule.call(call))).collect();
         event_names.extend(steps.iter().filter_map(|(_, answer)| name(answer)));
-        Ok(postcard::to_stdvec(&(VERSION, R::KIND, arguments, steps))?)
+        Ok(postcard::to_vec(&(VERSION, R::KIND, arguments, steps))?)
     });
     (trace, event_names)
 }
@@ -116,7 +116,7 @@ fn encode<S: Serialize>(
     instance: u32,
     steps: &[S],
 ) -> Result<Vec<u8>> {
-    let trace = postcard::to_stdvec(&(VERSION, kind.byte(), config, instance, steps))?;
+    let trace = postcard::to_vec(&(VERSION, kind.byte(), config, instance, steps))?;
     let replayed = replay(&trace, |_| {})?;
     ensure!(replayed.inputs as usize == steps.len(), "the trace lost some of its steps");
     Ok(trace)

@@ -143,6 +143,6 @@ fn run_rule<R: Rule>(
     Ok(Replayed { inputs, outputs: inputs })
 }
 
-const fn unreadable(_: postcard::Error) -> Difference {
+fn unreadable<E>(_: E) -> Difference {
     Difference::Unreadable
 }

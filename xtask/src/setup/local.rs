@@ -166,7 +166,7 @@ pub(crate) const CARGO_FUZZ: CargoTool = CargoTool { name: "cargo-fuzz", version
 pub(crate) const CARGO_MUTANTS: CargoTool = CargoTool { name: "cargo-mutants", version: "27.1.0" };
 /// The version in `bindings-wasm/examples/rust/Cargo.toml`.
 pub(crate) const WASM_BINDGEN: CargoTool =
-    CargoTool { name: "wasm-bindgen-cli", version: "0.2.131" };
+    CargoTool { name: "wasm-bindgen-cli", version: "0.2.132" };
 
 impl CargoTool {
     /// Returns the program, or says how to install it.

@@ -33,7 +33,7 @@ async fn proxy(shards: &[Server; 2], info: &'static str, direct: usize) -> Strin
     let url = format!("redis://{}", listener.local_addr().unwrap());
     let ports = shards.each_ref().map(|shard| shard.port());
     tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..usize::MAX {
             let mut client = listener.accept().await.unwrap().0;
             let dial = async |port| TcpStream::connect(("127.0.0.1", port)).await.unwrap();
             let mut shards = join_all(ports.map(dial)).await;

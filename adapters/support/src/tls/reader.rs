@@ -15,7 +15,7 @@ use rustls::{
 };
 use tenure_store::{ConnectError, TlsFile};
 use x509_cert::der::{
-    AnyRef, Decode as _, Reader as _, SliceReader, Tag, Tagged as _,
+    AnyRef, Decode as _, Reader as _, SliceReader, Tag, TagNumber, Tagged as _,
     oid::db::rfc5280::{ANY_EXTENDED_KEY_USAGE, ID_KP_SERVER_AUTH},
 };
 
@@ -232,18 +232,17 @@ fn has_fields(der: &[u8], tags: &[Tag]) -> bool {
 /// Reads OpenSSL's `X509_CERT_AUX`, which follows a `TRUSTED CERTIFICATE` and may list the trusted and
 /// the rejected uses. Distributions ship the CAs that they distrust in this form too.
 fn allows_servers(settings: &[u8]) -> Option<bool> {
-    const TRUSTED_USES_TAG: u8 = 0x30;
-    const REJECTED_USES_TAG: u8 = 0xa0;
+    const TRUSTED_USES_TAG: Tag = Tag::Sequence;
+    const REJECTED_USES_TAG: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
 
     if settings.trim_ascii().is_empty() {
         return Some(true);
     }
     for field in Vec::<AnyRef<'_>>::from_der(settings).ok()? {
-        let lists_trusted = match field.tag().octet() {
-            TRUSTED_USES_TAG => true,
-            REJECTED_USES_TAG => false,
-            _ => continue,
-        };
+        let lists_trusted = field.tag() == TRUSTED_USES_TAG;
+        if !lists_trusted && field.tag() != REJECTED_USES_TAG {
+            continue;
+        }
         let uses: Vec<_> = AnyRef::new(Tag::Sequence, field.value()).ok()?.decode_as().ok()?;
         let is_listed = uses.contains(&ID_KP_SERVER_AUTH) || uses.contains(&ANY_EXTENDED_KEY_USAGE);
         if is_listed != lists_trusted {

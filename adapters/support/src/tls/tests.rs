@@ -9,11 +9,20 @@ use rustls::{
 };
 use tokio::{io::duplex, join};
 use tokio_rustls::TlsAcceptor;
-use x509_cert::der::{Decode as _, Encode as _, asn1::BitString, oid::db::rfc5912::SECP_521_R_1};
+use x509_cert::{
+    der::{Any, Decode as _, Encode as _, asn1::BitString, oid::db::rfc5912::SECP_521_R_1},
+    spki::SubjectPublicKeyInfoOwned,
+};
 
 use super::*;
 
 const HOST: &str = "db.test";
+
+// Positions among the signed fields of a v3 certificate.
+const VERSION: usize = 0;
+const SERIAL_NUMBER: usize = 1;
+const PUBLIC_KEY: usize = 6;
+const EXTENSIONS: usize = 7;
 
 struct Server {
     certificate: CertificateDer<'static>,
@@ -36,19 +45,21 @@ impl Server {
         Self { certificate: params(change).self_signed(&key).unwrap().into(), key }
     }
 
-    /// Applies `change` to the certificate, and signs it again.
-    fn rewritten(self, change: impl FnOnce(&mut x509_cert::TbsCertificate)) -> Self {
-        let mut parsed = x509_cert::Certificate::from_der(&self.certificate).unwrap();
-        change(&mut parsed.tbs_certificate);
-        let signature = self.key.sign(&parsed.tbs_certificate.to_der().unwrap()).unwrap();
-        parsed.signature = BitString::from_bytes(&signature).unwrap();
-        Self { certificate: parsed.to_der().unwrap().into(), ..self }
+    /// Applies `change` to the signed fields of the certificate, and signs them again.
+    fn rewritten(self, change: impl FnOnce(&mut Vec<Any>)) -> Self {
+        let parts = Vec::<Any>::from_der(&self.certificate).unwrap();
+        let mut fields = parts[0].decode_as().unwrap();
+        change(&mut fields);
+        let signed = Any::encode_from(&fields).unwrap();
+        let signature = self.key.sign(&signed.to_der().unwrap()).unwrap();
+        let signature = Any::encode_from(&BitString::from_bytes(&signature).unwrap()).unwrap();
+        Self { certificate: [signed, parts[1].clone(), signature].to_der().unwrap().into(), ..self }
     }
 
     fn v1(self) -> Self {
-        self.rewritten(|it| {
-            it.version = x509_cert::Version::V1;
-            it.extensions = None;
+        self.rewritten(|fields| {
+            fields.remove(EXTENSIONS);
+            fields.remove(VERSION);
         })
     }
 
@@ -142,7 +153,8 @@ async fn only_the_same_bytes_are_trusted_and_only_if_self_signed() {
     // A certificate with the same key and name, but another serial number, is not the listed one.
     let listed = Server::self_signed(|_| {});
     let ca = listed.pem();
-    let reissued = listed.rewritten(|it| it.serial_number = 7_u8.into());
+    let reissued =
+        listed.rewritten(|fields| fields[SERIAL_NUMBER] = Any::encode_from(&7_u8).unwrap());
     reissued.expect(Verify::Chain, &ca, HOST, "marked as a CA").await;
 
     // Listing a certificate that a CA has signed does not make it trusted.
@@ -161,8 +173,10 @@ async fn only_the_same_bytes_are_trusted_and_only_if_self_signed() {
 
 #[test]
 fn an_unsupported_client_certificate_is_named_as_the_clients() {
-    let p521 = Server::self_signed(|_| {}).rewritten(|it| {
-        it.subject_public_key_info.algorithm.parameters = Some(SECP_521_R_1.into())
+    let p521 = Server::self_signed(|_| {}).rewritten(|fields| {
+        let mut key: SubjectPublicKeyInfoOwned = fields[PUBLIC_KEY].decode_as().unwrap();
+        key.algorithm.parameters = Some(SECP_521_R_1.into());
+        fields[PUBLIC_KEY] = Any::encode_from(&key).unwrap();
     });
     for (client, cause) in [(Server::self_signed(|_| {}).v1(), "X.509 v1"), (p521, "P-521")] {
         let identity = [client.pem(), client.key.serialize_pem().into()];

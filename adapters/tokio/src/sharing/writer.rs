@@ -120,10 +120,10 @@ async fn hold(turnstile: &Arc<LockContext>, held: &mut Option<Guard>) -> Infalli
                 identify(guard.view()).await;
                 guard.lost().await
             }
-            Err(error) if error.kind() == ErrorKind::Closed => return pending().await,
+            Err(error) if error.kind() == ErrorKind::Closed => pending().await,
             Err(error) => {
                 tracing::warn!(lock = %turnstile.name, %error, "readers can overtake this writer");
-                return pending().await;
+                pending().await
             }
         };
         *held = None;

@@ -71,7 +71,7 @@ pub(crate) fn main(job: &[String]) -> Result<()> {
             .build()?;
         let mut registers = all_registers(store, register, resource);
 
-        for round in 0_u64.. {
+        for round in 0..u64::MAX {
             // If the store is unreachable, try again in the next round.
             if let Ok(guard) = lock.acquire().await {
                 hold(guard, &mut registers, &format!("{number}.{round}"), &stop_requested).await;

@@ -1,8 +1,6 @@
 //! Uses the release files in the folder `TENURE_DIST` as their users do. `cargo xtask long dist`
 //! builds them and runs these tests, which every other run ignores.
 
-#![expect(clippy::unwrap_used, reason = "these are tests")]
-
 mod release;
 mod root;
 #[path = "../../../../cli/tests/support/mod.rs"]

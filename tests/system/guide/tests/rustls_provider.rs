@@ -7,6 +7,7 @@ use rustls::ClientConfig;
 use tenure_guide::page;
 
 #[test]
+#[expect(deprecated, reason = "applications and their libraries still call it")]
 fn the_documented_line_cures_the_documented_panic() -> Result<()> {
     let panic = catch_unwind(ClientConfig::builder).err().context("rustls does not panic")?;
     let message = panic.downcast_ref::<String>().context("the panic has no text")?;

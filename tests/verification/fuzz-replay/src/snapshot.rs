@@ -59,7 +59,7 @@ pub(crate) fn target(bytes: &[u8]) {
 /// Deserialises a value, and checks that it round-trips.
 fn read<T: Serialize + DeserializeOwned + PartialEq + Debug>(stored: &[u8]) -> Option<T> {
     let value: T = postcard::from_bytes(stored).ok()?;
-    let again = postcard::to_stdvec(&value).expect("the value serialises");
+    let again = postcard::to_vec(&value).expect("the value serialises");
     assert_eq!(postcard::from_bytes::<T>(&again).as_ref(), Ok(&value));
     Some(value)
 }

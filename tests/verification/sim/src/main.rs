@@ -197,11 +197,10 @@ impl Options {
         {
             return write_failed(path, &error);
         }
-        if let Some(path) = &self.trace {
-            let written = replay.trace().map_err(io::Error::other);
-            if let Err(error) = written.and_then(|bytes| fs::write(path, bytes)) {
-                return write_failed(path, &error);
-            }
+        if let Some(path) = &self.trace
+            && let Err(error) = fs::write(path, replay.trace())
+        {
+            return write_failed(path, &error);
         }
         if self.html.is_none() && self.trace.is_none() {
             println!("{}", replay.log());

@@ -114,8 +114,9 @@ impl Recorder {
     }
 
     /// Serializes the recording.
-    pub(crate) fn bytes(&self) -> Result<Vec<u8>, postcard::Error> {
-        postcard::to_stdvec(&(VERSION, &self.machines))
+    pub(crate) fn bytes(&self) -> Vec<u8> {
+        postcard::to_vec(&(VERSION, &self.machines))
+            .expect("postcard supports every type of a recording")
     }
 
     fn machine(&mut self, instance: u32) -> Option<&mut Recording> {

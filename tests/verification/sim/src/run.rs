@@ -94,12 +94,9 @@ impl Replay {
     }
 
     /// Returns every machine's inputs and outputs, for [`replay_trace`](crate::replay_trace).
-    ///
-    /// # Errors
-    ///
-    /// Serialization failed.
-    pub fn trace(&self) -> Result<Vec<u8>, postcard::Error> {
-        self.world.recorder.as_ref().map_or(Ok(Vec::new()), |recorder| recorder.bytes())
+    #[must_use]
+    pub fn trace(&self) -> Vec<u8> {
+        self.world.recorder.as_ref().map(|recorder| recorder.bytes()).unwrap_or_default()
     }
 
     /// Returns a timeline of the run as a self-contained HTML page.

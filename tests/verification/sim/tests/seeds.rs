@@ -31,7 +31,7 @@ fn the_same_seed_gives_the_same_run() {
 #[test]
 fn recorded_inputs_replay_to_the_same_outputs() {
     for seed in (0..16).chain(52..56) {
-        let bytes = replay(seed, Settings::default()).trace().unwrap();
+        let bytes = replay(seed, Settings::default()).trace();
         // The replay succeeds, and has more than 100 steps.
         assert!(replay_trace(&bytes).unwrap() > 100, "seed {seed}");
     }
@@ -39,7 +39,7 @@ fn recorded_inputs_replay_to_the_same_outputs() {
 
 #[test]
 fn a_trace_that_was_tampered_with_does_not_replay() {
-    let mut bytes = replay(0, Settings::default()).trace().unwrap();
+    let mut bytes = replay(0, Settings::default()).trace();
     let last = bytes.len() - 1;
 
     // Flip one bit in the middle.

@@ -364,7 +364,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
 
 /// Returns the command that is sent first, which is the lowest bit of the set.
 const fn first(commands: Commands) -> Commands {
-    commands & commands.wrapping_neg()
+    commands.isolate_lowest_one()
 }
 
 /// Returns whether an error says that the command is forbidden, unknown or unsupported. Proxies and

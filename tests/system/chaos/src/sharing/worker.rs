@@ -47,7 +47,7 @@ pub(super) fn main(job: &[String], writes: fn(usize, u64) -> bool) -> Result<()>
             .build()?;
         let lock = RwLock::from_lock(lock)?;
 
-        for round in 0_u64.. {
+        for round in 0..u64::MAX {
             let name = format!("{number}.{round}");
             if writes(number, round) {
                 if let Ok(guard) = lock.write().await {

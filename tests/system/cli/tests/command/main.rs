@@ -5,8 +5,6 @@
 //! `cargo build -p tenure-cli --all-features`. `stores` checks every store, and `addresses`
 //! their spellings.
 
-#![expect(clippy::unwrap_used, reason = "these are tests")]
-
 mod certificate_files;
 mod checks;
 mod redis_server;

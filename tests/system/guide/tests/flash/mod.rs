@@ -100,7 +100,7 @@ fn a_record_that_cannot_be_decoded_refuses_the_command() {
         // Store a record that has a valid checksum, but is not a fence.
         let mut map = MapStorage::new(&mut chip, MapConfig::new(range), Cache::new_uncached());
         block_on(map.store_item(&mut [0; 32], &KEY, &7_u8)).unwrap();
-        assert!(matches!(offer(&mut chip, 4), Err(Refused::Encoding(_))));
+        assert!(matches!(offer(&mut chip, 4), Err(Refused::Encoding)));
     }
 }
 
