@@ -126,7 +126,7 @@ fn a_start_that_another_reading_would_run_fails_and_names_the_remedy() {
         ("CRON_TZ=UTC TZ=America/New_York", OFFICE_HOURS, afternoon, "--tz America/New_York"),
         (POD, OFFICE_HOURS, ["01-08T17:00", "01-08T18:12"], "the CronJob's timeZone"),
         ("", days, ["06-01T03:00", "06-03T03:00"], "--schedule '0 3 1-31/2 * sat'"),
-        (NEW_YORK, days, ["06-01T07:00", "06-03T03:00"], "--tz UTC; also, Kubernetes"),
+        (NEW_YORK, days, ["06-03T03:00", "06-05T03:00"], "--tz UTC; also, Kubernetes"),
     ] {
         let (code, message) = second_start(environment, options, times);
         assert_eq!(code, exit::UNAVAILABLE, "{environment} {options}: {message}");
