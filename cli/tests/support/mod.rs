@@ -51,8 +51,10 @@ pub fn program() -> PathBuf {
     {
         return own.into();
     }
-    // A test runs from `target/PROFILE/deps`.
-    let built = || env::current_exe().unwrap().ancestors().nth(2).unwrap().join("tenure");
+    let built = || {
+        let test = env::current_exe().unwrap();
+        test.ancestors().find(|folder| folder.join(".cargo-lock").exists()).unwrap().join("tenure")
+    };
     let path = env::var_os("TENURE").map_or_else(built, PathBuf::from);
     assert!(
         path.is_file(),

@@ -98,12 +98,13 @@ impl<'a> Options<'a> {
     }
 }
 
-/// Installs the shared library that cargo builds for the client's tests. In a suite that has run
-/// the workspace's tests, this builds nothing.
+/// Installs the client's shared library from a debug build. In a suite that has built the
+/// workspace, this builds nothing.
 pub(crate) fn client_of_the_tests(prefix: &Path) -> Result<()> {
-    let mut build = cargo(["test", "--locked", "--no-run", "--test", "client_header"]);
+    // A test brings in the features that the tests enable.
+    let mut build = cargo(["build", "--locked", "--lib", "--test", "client_header"]);
     run_build(build.args(selection(&[format!("--package={}", CLIENT.package)])))?;
-    CLIENT.copy_shared(Format::HOST, prefix, &target().join("debug/deps"), STATIC)
+    CLIENT.copy_shared(Format::HOST, prefix, &Profile::Debug.folder(), STATIC)
 }
 
 impl Library {

@@ -5,6 +5,7 @@
 //! proves nothing.
 
 pub mod azurite;
+pub mod built;
 pub mod chosen;
 pub mod cosmos;
 mod curl;

@@ -1,7 +1,7 @@
 //! Creates the data folder of an SQL server once, and copies it for each server.
 
 use std::{
-    env, fs,
+    fs,
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     path::Path,
     process::Command,
@@ -9,13 +9,13 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::system;
+use crate::{built, system};
 
 /// Fills the folder `data` from the template for the server `program`. If there is none yet,
-/// `create` fills it, and a copy becomes the template. Templates are kept beside the test's
-/// executable.
+/// `create` fills it, and a copy becomes the template. All test programs share the
+/// templates.
 pub(crate) fn fill(data: &Path, program: &Path, create: impl FnOnce() -> Result<()>) -> Result<()> {
-    let templates = env::current_exe()?.with_file_name("server-templates");
+    let templates = built::folder()?.join("server-templates");
     let version = Command::new(program).arg("--version").output();
     let version = version.with_context(|| format!("cannot run {}", program.display()))?.stdout;
     let key = (program, version, system::user_id());

@@ -26,15 +26,7 @@ pub struct Tenure {
 impl Tenure {
     /// Returns the command in `TENURE`, or else the one in this program's target folder.
     pub fn current(url: &str) -> Result<Self> {
-        let exe = env::current_exe()?;
-        let folder = exe.ancestors().skip(1).find(|folder| !folder.ends_with("deps"));
-        let built = folder.context("this program is in no folder")?.join("tenure");
-        let program = env::var_os("TENURE").map_or(built, PathBuf::from);
-        ensure!(
-            program.is_file(),
-            "{} is missing: run `cargo build -p tenure-cli`, or set TENURE to the command",
-            program.display()
-        );
+        let program = tenure_servers::built::command()?;
         Ok(Self { program, url: url.to_owned(), ticket: None })
     }
 

@@ -3,7 +3,6 @@
 use std::{
     env, fs,
     os::unix::fs::{PermissionsExt as _, symlink},
-    path::PathBuf,
     process::{Command, Stdio},
 };
 
@@ -57,7 +56,7 @@ impl Shell {
     /// The command has not been built, or the folder cannot be written.
     pub fn for_page(path: &str, servers: &[(&'static str, String)]) -> Result<Self> {
         let home = TempDir::new()?;
-        symlink(tenure()?, home.path().join("tenure"))?;
+        symlink(tenure_servers::built::command()?, home.path().join("tenure"))?;
 
         // Stand-ins for the programs that examples run. They only check that they got a token.
         for program in ["backup.sh", "scheduler"] {
@@ -118,15 +117,4 @@ impl Shell {
         ensure!(output.status.success(), "{script}\nended with {}:\n{errors}", output.status);
         Ok(String::from_utf8(output.stdout)?)
     }
-}
-
-/// Finds the command: `TENURE`, or else the one in the target folder that this test runs from.
-fn tenure() -> Result<PathBuf> {
-    let path = match env::var_os("TENURE") {
-        Some(path) => PathBuf::from(path),
-        None => env::current_exe()?.with_file_name("../tenure"),
-    };
-    path.canonicalize().with_context(|| {
-        format!("{} is missing: run `cargo build -p tenure-cli`, or set TENURE", path.display())
-    })
 }
