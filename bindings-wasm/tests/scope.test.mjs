@@ -43,9 +43,12 @@ async function lossIn(t, run, event, skip) {
   const store = memory();
   let releaseReply;
   const answerRelease = (reply) => (releaseReply = reply);
-  const ask = async (call) =>
-    call.request.kind.startsWith("release") && releaseReply ? releaseReply() : store.ask(call);
-  const locks = new LockManager({ ...store, ask }, { ttl: TTL, onError() {} });
+  const answered = (mode) => ({
+    ...mode,
+    ask: async (call) => (call.request.kind === "release" && releaseReply ? releaseReply() : mode.ask(call)),
+  });
+  const sharing = { ...store.sharing, readers: answered(store.sharing.readers) };
+  const locks = new LockManager({ ...answered(store), sharing }, { ttl: TTL, onError() {} });
   t.after(() => locks.close());
 
   try {
