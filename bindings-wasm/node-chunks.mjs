@@ -33,6 +33,7 @@ export async function writeNodeChunks(nodeModules) {
       format,
       dir,
       manualChunks: chunkOf,
+      onlyExplicitManualChunks: false,
       chunkFileNames: "chunks/[name].js",
       minifyInternalExports: false,
       generatedCode: { preset: "es2015", symbols: false },

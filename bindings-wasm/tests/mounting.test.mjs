@@ -56,7 +56,8 @@ async function mount(t, create, serve = serveLocks) {
   const session = server instanceof http.Server ? undefined : http2.connect(url);
   t.after(() => {
     session?.destroy();
-    server.close().closeAllConnections?.();
+    server.close();
+    server.closeAllConnections?.();
   });
   function open({ method = "POST", path = "/acme/locks", ...given } = {}) {
     const headers = { ...(method === "POST" && { "content-type": "application/json" }), ...given };

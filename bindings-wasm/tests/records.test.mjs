@@ -6,7 +6,7 @@ import { after, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { Miniflare, convertV4MiniflareOptions } from "miniflare";
 
 import { WAKE_UP, cases } from "./behaviour/cases.mjs";
 import { groupCases, periodCases } from "./behaviour/sharing.mjs";
@@ -22,7 +22,7 @@ await build({
   loader: { ".wasm": "copy" },
   outfile: join(cwd, "0-main.js"),
 });
-const miniflare = new Miniflare({
+const options = convertV4MiniflareOptions({
   host: "127.0.0.1",
   port: 0,
   // Otherwise it downloads the data of `request.cf`.
@@ -37,6 +37,7 @@ const miniflare = new Miniflare({
   d1Databases: ["DB"],
   r2Buckets: ["BUCKET"],
 });
+const miniflare = new Miniflare(options);
 after(() => miniflare.dispose());
 const url = await miniflare.ready;
 const others = await (await miniflare.dispatchFetch(url)).json();

@@ -1,6 +1,6 @@
 // Runs both Workers in workerd, the runtime of Cloudflare Workers.
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { Miniflare, convertV4MiniflareOptions } from "miniflare";
 
 const {
   PORT = 8787,
@@ -36,5 +36,5 @@ const workers = await Promise.all([
   worker("main", { bindings: { REDIS_HOST, REDIS_PORT, ENDPOINT_URL }, serviceBindings: { ENDPOINT: "endpoint" } }),
   worker("endpoint", { durableObjects: { LOCKS: { className: "LockObject", useSQLite: true } } }),
 ]);
-const server = new Miniflare({ host: "127.0.0.1", port: Number(PORT), cf: false, workers });
+const server = new Miniflare(convertV4MiniflareOptions({ host: "127.0.0.1", port: Number(PORT), cf: false, workers }));
 console.log(`Listening on ${await server.ready}`);
