@@ -10,6 +10,7 @@ mod tests;
 use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
 
 use self::listing::Crates;
 use crate::{
@@ -96,7 +97,10 @@ fn read(folder: &Path) -> Result<Crates> {
         let name = package.name.replace('-', "_");
         let file = folder.join(&name).with_extension("json");
         let json = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
-        crates.insert(name, serde_json::from_slice(&json)?);
+        let mut json: Value = serde_json::from_slice(&json)?;
+        let paths = json["paths"].clone();
+        signature::resolve_self_imports(&mut json["index"], &paths);
+        crates.insert(name, json);
     }
     Ok(crates)
 }

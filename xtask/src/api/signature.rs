@@ -49,6 +49,20 @@ pub(super) fn path(path: &Value) -> String {
     if types.is_empty() { name.to_owned() } else { format!("{name}<{types}>") }
 }
 
+/// Rustdoc calls a type `self` where `use path::Type::{self}` has imported it. This puts in the name
+/// from the crate's table of `paths`.
+pub(super) fn resolve_self_imports(value: &mut Value, paths: &Value) {
+    if text(&value["path"]).rsplit("::").next() == Some("self") {
+        value["path"] =
+            joined(&paths[value["id"].to_string()]["path"], "::", |it| text(it).into()).into();
+    }
+    if let Some(object) = value.as_object_mut() {
+        object.values_mut().for_each(|child| resolve_self_imports(child, paths));
+    } else if let Some(array) = value.as_array_mut() {
+        array.iter_mut().for_each(|child| resolve_self_imports(child, paths));
+    }
+}
+
 /// Splits an enum value, which rustdoc writes as `{"kind": inner}`, into those two parts.
 pub(super) fn tagged(value: &Value) -> (&str, &Value) {
     let entry = value.as_object().and_then(|object| object.iter().next());
