@@ -46,11 +46,9 @@ pub(crate) const DOTNET: Tool = Tool {
     macos: "brew install dotnet@8, and add its bin folder to the PATH",
 };
 
-const NODE_IS_RECENT: &str = "process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)";
-
 pub(crate) const NODE: Tool = Tool {
     name: "node, version 26 or later",
-    is_present: || succeeds(command("node").args(["-e", NODE_IS_RECENT])),
+    is_present: setup::has_node,
     debian: "install it from https://nodejs.org",
     macos: "brew install node",
 };

@@ -7,6 +7,7 @@ mod actionlint;
 mod conda;
 mod debian;
 mod local;
+mod node;
 mod proof_rust;
 mod sdk;
 mod system;
@@ -24,6 +25,7 @@ pub(crate) use self::{
         CARGO_DENY, CARGO_FUZZ, CARGO_HACK, CARGO_MUTANTS, WASM_BINDGEN, install_typescript,
         node_packages, npm, python, python_program,
     },
+    node::has_node,
     proof_rust::proof_rustc,
     sdk::{DOTNET, GO, MDBOOK},
     venv::{DIST_TOOLS, Z3},
@@ -45,6 +47,7 @@ enum Need {
     /// The source of the standard library.
     RustSource,
     ProofRust,
+    Node,
     Z3,
     Sdk(Sdk),
     Python,
@@ -83,8 +86,8 @@ const CI: [&str; 19] = [
 fn needs(part: &str) -> Result<Vec<Need>> {
     use Need::{Cargo, CrossTargets, Npm, Python, Server, System};
     use system::{
-        BROWSER, C_FIRMWARE, C_TOOLS, CMAKE, CURATOR, ETCD, MARIADB, NODE, OPENSSL, POSTGRES,
-        PYTHON, QEMU, REDIS, ZOOKEEPER,
+        BROWSER, C_FIRMWARE, C_TOOLS, CMAKE, CURATOR, ETCD, MARIADB, OPENSSL, POSTGRES, PYTHON,
+        QEMU, REDIS, ZOOKEEPER,
     };
 
     // Combines the needs of other `parts` with `more` needs.
@@ -106,7 +109,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "sqlserver" => vec![System(OPENSSL), System(PYTHON), Python],
         "etcd" => vec![System(ETCD)],
         "zookeeper" => vec![System(ZOOKEEPER), System(PYTHON), Python],
-        "azure-blob" | "cosmos" => vec![System(NODE), Npm(NpmTree::Servers)],
+        "azure-blob" | "cosmos" => vec![Need::Node, Npm(NpmTree::Servers)],
         "minio" => vec![System(system::CURL), Server(conda::MINIO)],
         "s3" => all(&["minio"], &[System(PYTHON), Need::Moto])?,
         "kubernetes" => all(
@@ -128,7 +131,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "budgets" => all(
             &["redis", "postgres"],
             &[
-                System(NODE),
+                Need::Node,
                 System(system::BINARYEN),
                 CrossTargets,
                 Npm(NpmTree::Package),
@@ -146,7 +149,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             System(C_FIRMWARE),
             System(system::C_KIT_CHECKS),
             System(system::LWIP),
-            System(NODE),
+            Need::Node,
             CrossTargets,
             Need::RustSource,
         ],
@@ -160,7 +163,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         }
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
         "linters" => vec![
-            System(NODE),
+            Need::Node,
             System(PYTHON),
             Npm(NpmTree::Package),
             Python,
@@ -171,14 +174,14 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "docs" => all(
             &["mdbook"],
             &[
-                System(NODE),
+                Need::Node,
                 System(PYTHON),
                 System(system::BINARYEN),
                 CrossTargets,
                 Npm(NpmTree::Package),
             ],
         )?,
-        "install" => all(&["dotnet"], &[System(NODE), System(system::BINARYEN), CrossTargets])?,
+        "install" => all(&["dotnet"], &[Need::Node, System(system::BINARYEN), CrossTargets])?,
         "portability" => all(
             &["redis", "dist-tools"],
             &[System(system::WINE), Need::SystemTargets, Need::RustSource],
@@ -191,7 +194,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[
                 System(system::IPROUTE),
                 System(system::OPENSSL_COMMAND),
-                System(NODE),
+                Need::Node,
                 System(system::BINARYEN),
                 CrossTargets,
                 Npm(NpmTree::Package),
@@ -201,7 +204,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "dist-tools" => vec![Need::DistTools],
         "dist-build" => all(
             &["dist-tools", "c-kit"],
-            &[System(NODE), System(system::BINARYEN), CrossTargets, Need::Sdk(DOTNET)],
+            &[Need::Node, System(system::BINARYEN), CrossTargets, Need::Sdk(DOTNET)],
         )?,
         "dist" => all(
             &["dist-build", "python", "kubernetes"],
@@ -239,8 +242,23 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
     let needs = parts.iter().map(|part| needs(part)).collect::<Result<Vec<_>>>()?.concat();
     let mut packages = Vec::new();
     for need in &needs {
-        if let Need::System(list) = need {
-            packages.extend(system::missing(list));
+        match need {
+            Need::System(list) => packages.extend(system::missing(list)),
+            // The source of the standard library is only a substitute for rustup's targets.
+            Need::CrossTargets => toolchain::add_targets(&cross::TARGETS)?,
+            Need::SystemTargets => toolchain::add_targets(&toolchain::SYSTEMS)?,
+            Need::Node => node::require()?,
+            Need::Sdk(_)
+            | Need::RustSource
+            | Need::ProofRust
+            | Need::Z3
+            | Need::Moto
+            | Need::DistTools
+            | Need::Actionlint
+            | Need::Python
+            | Need::Npm(_)
+            | Need::Cargo(_)
+            | Need::Server(_) => {}
         }
     }
     system::install(packages)?;
@@ -258,10 +276,8 @@ pub(crate) fn run(parts: &[&str]) -> Result<()> {
 fn install_locally(needs: &[Need]) -> Result<()> {
     for need in needs.iter().filter(|need| !need.missing().is_empty()) {
         match need {
-            Need::System(_) => {}
+            Need::System(_) | Need::CrossTargets | Need::SystemTargets | Need::Node => {}
             Need::Sdk(sdk) => sdk.install()?,
-            Need::CrossTargets => toolchain::add_targets(&cross::TARGETS)?,
-            Need::SystemTargets => toolchain::add_targets(&toolchain::SYSTEMS)?,
             Need::RustSource => toolchain::add_source()?,
             Need::ProofRust => proof_rust::install()?,
             Need::Z3 => Z3.install()?,
@@ -300,6 +316,7 @@ impl Need {
             }
             Self::RustSource => (toolchain::source().is_some(), "rust-src".into()),
             Self::ProofRust => (proof_rustc().is_ok(), format!("Rust {}", proof_rust::VERSION)),
+            Self::Node => (has_node(), "Node 26".into()),
             Self::Z3 => (Z3.is_installed(), "z3".into()),
             Self::Sdk(sdk) => (sdk.program().is_ok(), sdk.name.into()),
             Self::Python => (python().is_ok(), "the Python packages of the tests".into()),

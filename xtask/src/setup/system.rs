@@ -54,8 +54,6 @@ pub(super) const RELEASE_CHECKS: &[Package] = &[
     ("gcc", Runs("gcc", VERSION)),
     ("pkg-config", Runs("pkg-config", VERSION)),
 ];
-pub(super) const NODE: &[Package] =
-    &[("nodejs", Runs("node", VERSION)), ("npm", Runs("npm", VERSION))];
 pub(super) const BROWSER: &[Package] =
     &[("chromium", Runs("chromium", VERSION)), ("binaryen", Runs("wasm-opt", VERSION))];
 pub(super) const FIREFOX: &[Package] = &[("firefox-esr", Runs("firefox-esr", VERSION))];
