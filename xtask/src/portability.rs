@@ -14,6 +14,8 @@ use crate::{
 };
 
 const COMMAND: &str = "--package=tenure-cli";
+/// Selects the bindings that aws-lc-sys ships for every target, without a shim that needs others.
+const AWS_LC_CFG: &str = "['universal', 'aws_lc_has_native_private_seed']";
 const MICROCONTROLLERS: [&str; 2] = ["thumbv6m-none-eabi", "riscv32imc-unknown-none-elf"];
 
 pub(crate) fn steps(report: &mut Report) {
@@ -62,8 +64,7 @@ fn check(system: &str) -> Result<Command> {
     // The build scripts of these libraries compile C, which needs the target's SDK. A type check
     // does not need their output, so the scripts are overridden.
     for library in native_libraries()? {
-        // `universal` selects the bindings that aws-lc-sys ships for every target.
-        check.args(["--config", &format!("target.{system}.{library}.rustc-cfg=['universal']")]);
+        check.args(["--config", &format!("target.{system}.{library}.rustc-cfg={AWS_LC_CFG}")]);
     }
     // Other scripts also generate Rust, or cannot be overridden. They run without compiling their
     // C.
