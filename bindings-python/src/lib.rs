@@ -47,10 +47,10 @@ mod _native {
     #[pymodule_export]
     const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-    #[cfg(all(unix, feature = "sqlite"))]
     #[pymodule_init]
     fn declare_private_sqlite(_module: &Bound<'_, PyModule>) -> PyResult<()> {
         // The module exports none of SQLite's symbols, so `sqlite3` uses another copy.
+        #[cfg(all(unix, feature = "sqlite"))]
         tenure::sqlite::declare_private_copy();
         Ok(())
     }
