@@ -5,7 +5,7 @@
 import type { FencedStatement } from "../generated/types.js";
 import { type PostgresClient, databaseOf } from "../stores/postgres/database.js";
 import { openBlocks } from "./enclosing.js";
-import { RolledBackError, notingCommit } from "./endings.js";
+import { RolledBackError, notingCommit, reportsRollback } from "./endings.js";
 import { type PipelineResult, sendPipeline } from "./pipeline.js";
 
 /** @internal */
@@ -115,6 +115,9 @@ export async function confirmingCommit(
         connection.on("commandComplete", onComplete);
         connection.on("readyForQuery", onReady);
       });
+    } catch (error) {
+      // The tag confirms that the report is about this transaction.
+      if (finalTag !== "ROLLBACK" || !reportsRollback(error)) throw error;
     } finally {
       connection?.off("commandComplete", onComplete);
       connection?.off("readyForQuery", onReady);
