@@ -1,2 +1,0 @@
-import "./embedded.js";
-export * from "../cloudflare.js";

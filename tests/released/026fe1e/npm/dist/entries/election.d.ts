@@ -1,3 +1,0 @@
-import "./embedded.js";
-export { Election } from "../election.js";
-export type { CampaignOptions, Leader, Leadership } from "../election.js";

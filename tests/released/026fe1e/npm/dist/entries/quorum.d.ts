@@ -1,2 +1,0 @@
-import "./embedded.js";
-export { Quorum } from "../quorum.js";

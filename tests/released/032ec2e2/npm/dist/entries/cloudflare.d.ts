@@ -1,3 +1,0 @@
-import "../generated/modules/tenure.js";
-import "../generated/modules/records.js";
-export * from "../cloudflare.js";

@@ -1,8 +1,0 @@
-import "../generated/modules/lease.js";
-import "../generated/modules/readers.js";
-export * from "../common.js";
-export { DurableObjectFence } from "../stores/durable-object/fence.js";
-export { LockObject } from "../stores/durable-object/object.js";
-export type { ObjectState, ObjectStorage } from "../stores/durable-object/object.js";
-export { durableObject } from "../stores/durable-object/store.js";
-export type { ObjectNamespace } from "../stores/durable-object/store.js";

@@ -1,7 +1,0 @@
-import "../generated/modules/election.js";
-export * from "../common.js";
-export { Election } from "../election.js";
-export type { CampaignOptions, Leader, Leadership } from "../election.js";
-export { http } from "../stores/http/store.js";
-export type { HttpStore } from "../stores/http/store.js";
-export type { HttpOptions } from "../stores/post.js";

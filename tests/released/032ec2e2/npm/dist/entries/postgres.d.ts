@@ -1,8 +1,0 @@
-import "../generated/modules/lease.js";
-import "../generated/modules/postgres.js";
-export * from "../common.js";
-export type { PostgresClient } from "../stores/postgres/database.js";
-export { PostgresFence } from "../stores/postgres/fence.js";
-export type { PostgresJs } from "../stores/postgres/postgres-js.js";
-export { postgres } from "../stores/postgres/store.js";
-export type { PostgresStore } from "../stores/postgres/store.js";

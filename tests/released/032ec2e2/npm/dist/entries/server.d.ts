@@ -1,5 +1,0 @@
-import "../generated/modules/server.js";
-export { LeaseLostError, StoreError } from "../errors.js";
-export { lockEndpoint } from "../server/endpoint.js";
-export type { EndpointOptions, LockEndpoint } from "../server/endpoint.js";
-export type { EndpointUser } from "../server/user.js";

@@ -1,4 +1,0 @@
-export type EndpointUser = string | {
-    id: string;
-    value?: string | undefined;
-} | null | undefined | false;

@@ -1,2 +1,0 @@
-import "../generated/modules/tenure.js";
-export { Quorum } from "../quorum.js";

@@ -1,4 +1,0 @@
-/// <reference lib="esnext.disposable" preserve="true" />
-export interface Closable {
-    close?: any;
-}

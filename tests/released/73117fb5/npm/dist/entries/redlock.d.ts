@@ -1,5 +1,0 @@
-import "../generated/modules/redlock.js";
-export * from "../common.js";
-export type { RedisClient, TlsOptions } from "../stores/redis/options.js";
-export { redlock } from "../stores/redis/redlock.js";
-export type { RedlockOptions } from "../stores/redis/redlock.js";

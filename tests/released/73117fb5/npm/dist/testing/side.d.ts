@@ -1,1 +1,0 @@
-export declare function checkpoint(label?: string): Promise<void>;

@@ -1,4 +1,0 @@
-export interface Subscribable<State> {
-    readonly subscribe: (listener: (state: State) => void) => () => void;
-    readonly getSnapshot: () => State;
-}

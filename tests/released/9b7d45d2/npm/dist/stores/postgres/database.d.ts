@@ -1,5 +1,0 @@
-export interface PostgresClient {
-    query(text: string, values?: any[]): PromiseLike<{
-        rows: any[];
-    }>;
-}

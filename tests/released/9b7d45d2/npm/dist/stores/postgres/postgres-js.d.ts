@@ -1,3 +1,0 @@
-export interface PostgresJs {
-    unsafe(text: string, values?: any[]): PromiseLike<unknown>;
-}
