@@ -10,13 +10,13 @@ import { build } from "esbuild";
 /**
  * Bundles `entry` as Wrangler does, serves it until the test `t` ends, and resolves to its URL. `release` is the npm
  * package of workerd. `objects` maps the names of bindings to Durable Object classes. `flags` are
- * compatibility flags, and `plugins` are esbuild's.
+ * compatibility flags.
  */
-export async function serve(t, entry, { date, release = "workerd", objects = {}, flags = [], plugins = [] }) {
+export async function serve(t, entry, { date, release = "workerd", objects = {}, flags = [] }) {
   const cwd = await mkdtemp(join(tmpdir(), "tenure-workerd-"));
   const bundling = { bundle: true, format: "esm", conditions: ["workerd"], loader: { ".wasm": "copy" } };
   const external = ["node:*", "cloudflare:*"];
-  await build({ ...bundling, plugins, external, entryPoints: [entry], outfile: join(cwd, "0-main.js") });
+  await build({ ...bundling, external, entryPoints: [entry], outfile: join(cwd, "0-main.js") });
   const modules = (await readdir(cwd))
     .toSorted()
     .map((name) => `(name = "${name}", ${name.endsWith(".wasm") ? "wasm" : "esModule"} = embed "${name}")`);
