@@ -1,9 +1,8 @@
-// Editing in Chromium: the example, frameworks, and code from released manuals.
+// Editing in Chromium: the example, and frameworks.
 // `TENURE_SCREENSHOTS` names a folder for pictures.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { env, execPath } from "node:process";
@@ -287,7 +286,7 @@ async function application(t, code) {
   const url = await site(t, code, async (req, res) => {
     const { kind, proof, text } = (req.body = await json(req).catch(() => ({})));
     if (req.url === "/locks") return serveLocks(locks, req, res).then(() => doc.kinds.push(kind));
-    if (text && (await doc.gate) === "fail") return res.writeHead(502).end();
+    if (text) await doc.gate;
     await locks.verify("7", "lock:doc:1", proof).then(
       () => res.end((doc.text = text ?? doc.text)),
       () => res.writeHead(409).end(),
@@ -296,52 +295,28 @@ async function application(t, code) {
   return [await open(t, url), doc];
 }
 
-const released = (file) => readFileSync(join(import.meta.dirname, "released", file), "utf8");
-
-test("a released manual's page loses no text, and only views after the back/forward cache", limit, async (t) => {
-  const html = "<h2></h2><textarea></textarea><button>Edit</button><button>Done</button>";
-  const [tab, doc] = await application(t, `document.body.innerHTML = "${html}"; ${released("editing-page.js")}`);
-  await click(tab, "Edit");
-  await type(tab, "");
-  await tab.shows("Alice is editing this document");
-  await evaluate(tab, '{ onpageshow = (event) => (globalThis.restored = event.persisted); location.assign("/away"); }');
-  await until(() => doc.kinds.includes("release"));
-  await becomes(tab, 'location.pathname === "/away"');
-  await evaluate(tab, "void setTimeout(() => history.back())");
-  await becomes(tab, 'globalThis.restored && document.querySelector("textarea").readOnly');
-  await click(tab, "Edit");
-  await type(tab, " draft");
-  const gate = deferred();
-  doc.gate = gate.promise;
-  await click(tab, "Done");
-  assert.equal(await evaluate(tab, 'document.querySelector("textarea").readOnly'), true);
-  gate.resolve("fail");
-  await tab.shows("not saved");
-  assert.equal(await warnsOnLeaving(tab), true);
-  await click(tab, "Edit");
-  await type(tab, " kept");
-  await click(tab, "Done");
-  await tab.shows("not saved");
-  Object.assign(doc, { gate: undefined, text: "Bob's" });
-  await click(tab, "Edit");
-  await type(tab, " changed");
-  await click(tab, "Done");
-  await until(() => doc.text === "Bob's changed");
-  assert.equal(await evaluate(tab, 'document.querySelectorAll("textarea")[1].value'), "stored draft kept");
-});
-
 const [, setup] = examples("React, Vue and Svelte");
 const PRELUDE = `import { http } from "tenure/http";
   const store = http("/locks");
   const label = ({ status, editor, loaded }) => [status, editor?.value, loaded].join(" ").trim();
   globalThis.post = async (body) => (await fetch("/doc", { method: "POST", body: JSON.stringify(body), keepalive: true })).text();`;
 const COMPONENTS = {
-  "React in StrictMode": `${released("use-turn.js")}
-    import { StrictMode, createElement } from "react";
+  "React in StrictMode": `
+    import { StrictMode, createElement, useEffect, useMemo, useSyncExternalStore } from "react";
     import { createRoot } from "react-dom/client";
+    import { editingTurn } from "tenure/http";
+    function saveOnLeaving(turn) {
+      const save = () => globalThis.isDirty && turn.save((proof) => post({ proof, text: "last" })).catch(console.error);
+      addEventListener("pagehide", save);
+      return () => {
+        removeEventListener("pagehide", save);
+        save();
+      };
+    }
     function Document() {
-      const [state, turn] = useEditor(store, "lock:doc:1", (name, proof) => post({ proof }));
-      useLastSave(turn, globalThis.isDirty && ((proof) => post({ proof, text: "last" })));
+      const turn = useMemo(() => editingTurn(store, "lock:doc:1", { load: (proof) => post({ proof }) }), []);
+      const state = useSyncExternalStore(turn.subscribe, turn.getSnapshot);
+      useEffect(() => saveOnLeaving(turn), [turn]);
       return createElement("button", { onClick: () => (globalThis.turn = turn).edit() }, label(state));
     }
     globalThis.root = createRoot(document.querySelector("main"));

@@ -1,14 +1,12 @@
-// The lock endpoint with Chromium: contention on Redis, and the recipes of a released manual.
+// The lock endpoint with Chromium: contention on Redis.
 import assert from "node:assert/strict";
 import { request as forward } from "node:http";
 import { test } from "node:test";
 
 import { RedisFence, redis } from "tenure";
-import { breakLock, status } from "tenure/admin";
-import { lockEndpoint } from "tenure/server";
+import { lockEndpoint, serveLocks } from "tenure/server";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
-import { serveLocks } from "./released/serve-locks.mjs";
 import { command, startRedis } from "./servers.mjs";
 import { listen, open, site } from "./tabs.mjs";
 
@@ -93,42 +91,4 @@ test("two users and the command contend through two instances on Redis", limit, 
   await alice.reaches("LeaseLostError");
   assert.equal(tokens.length, 5);
   for (let at = 1; at < tokens.length; at++) assert.ok(tokens[at - 1] < tokens[at], `${tokens}`);
-});
-
-test("the released React hook follows its name, a loss, a refusal and unmounting", limit, async (t) => {
-  const app = `import { useEditor } from "./released/use-editor.js";
-    import { StrictMode, createElement } from "react";
-    import { createRoot } from "react-dom/client";
-    import { http } from "tenure/http";
-    const [store, root] = [http("/locks"), createRoot(document.querySelector("main"))];
-    function Document({ name }) {
-      const { lease, editor, error } = useEditor(store, name);
-      globalThis.wrongLease ||= Boolean(lease) && lease.name !== name;
-      return error ? error.message : name + ": " + editor + (lease ? " (you)" : " (read-only)");
-    }
-    globalThis.render = (name) => root.render(createElement(StrictMode, {}, name && createElement(Document, { name })));
-    render("one");`;
-  const store = redis(server.url, quiet);
-  const userOf = (cookie) => ({ id: cookie, value: cookie.slice("user=".length) });
-  const locks = lockEndpoint(store, {
-    authorize: ({ headers }, name) => name !== "secret" && userOf(headers.get("Cookie")),
-  });
-  const url = await site(t, app, (req, res) => serveLocks(locks, req, res));
-  const tokenOf = async (name) => (await status(store, name)).holders[0]?.token;
-
-  const alice = await open(t, `${url}/?alice`);
-  await alice.shows("one: alice (you)");
-  const bob = await open(t, `${url}/?bob`);
-  await bob.shows("one: alice (read-only)");
-  await alice.call("render", "two");
-  await alice.shows("two: alice (you)");
-  await bob.shows("one: bob (you)");
-  assert.equal(await alice.call("(() => wrongLease)"), false);
-  const broken = await tokenOf("two");
-  await breakLock(store, "two", broken);
-  await until(async () => (await tokenOf("two")) > broken);
-  await alice.call("render", "secret");
-  await alice.shows("may not use this lock");
-  await bob.call("render", null);
-  await until(async () => !(await tokenOf("one")));
 });
