@@ -10,6 +10,9 @@ const releases = join(import.meta.dirname, "../../tests/released");
 const recording = (release) => join(releases, release, "endpoint.jsonl");
 const recorded = readdirSync(releases).filter((release) => existsSync(recording(release)));
 
+/** The releases with a recording. To add one, run `node record-exchange.mjs FILE` and list its folder here. */
+const EXPECTED = ["032ec2e2", "73117fb5", "9b7d45d2"];
+
 /** The fields whose values may differ from the recorded ones. */
 const VARYING = {
   message: (now) => typeof now === "string" && now !== "",
@@ -22,7 +25,7 @@ function comparable(now, before) {
   return Object.fromEntries(Object.keys(before).map((key) => [key, VARYING[key]?.(now[key]) ? before[key] : now[key]]));
 }
 
-test("a release has a recorded page", () => assert.notDeepEqual(recorded, []));
+test("every recorded page is found", () => assert.deepEqual(recorded.toSorted(), EXPECTED.toSorted()));
 
 for (const release of recorded) {
   test(`the endpoint answers a page of ${release}`, async () => {
