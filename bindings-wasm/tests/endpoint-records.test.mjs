@@ -261,7 +261,7 @@ test("PostgreSQL: neither a take-over nor its repeat succeeds without the synchr
 function objectStore(edit) {
   const stored = new Map();
   const storage = { get: async (key) => stored.get(key), put: async (key, value) => stored.set(key, value) };
-  const object = new LockObject({ storage, getWebSockets: () => [] });
+  const object = new LockObject({ storage });
   const fetch = async (url, init) => object.fetch(new Request(url, { ...init, body: await edit(init.body) }));
   return { stored, store: durableObject({ idFromName() {}, get: () => ({ fetch }) }) };
 }

@@ -127,8 +127,7 @@ function deploy(t, stored) {
   const objects = new Map();
   function fetch(name, url, init) {
     stored[name] ??= {};
-    if (!objects.has(name))
-      objects.set(name, new LockObject({ storage: storageOf(stored[name]), getWebSockets: () => [] }));
+    if (!objects.has(name)) objects.set(name, new LockObject({ storage: storageOf(stored[name]) }));
     return objects.get(name).fetch(new Request(url, init));
   }
 

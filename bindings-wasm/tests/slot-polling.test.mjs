@@ -20,7 +20,7 @@ function objects() {
   const all = new Map();
   const create = (data = new Map()) => {
     const storage = { get: async (key) => data.get(key), put: async (key, value) => void data.set(key, value) };
-    return new LockObject({ storage, getWebSockets: () => [] });
+    return new LockObject({ storage });
   };
   return (sent) =>
     durableObject({

@@ -38,7 +38,7 @@ class Host {
       this.data.set(key, value);
     };
     const storage = { get: async (key) => this.data.get(key), put };
-    this.#instance = new LockObject({ storage, getWebSockets: () => [] });
+    this.#instance = new LockObject({ storage });
     this.#crash = crash;
   }
 

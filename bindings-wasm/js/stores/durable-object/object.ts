@@ -14,14 +14,10 @@ export interface ObjectStorage {
 /** The part of a Durable Object's `ctx` that Tenure uses. */
 export interface ObjectState {
   storage: ObjectStorage;
-  acceptWebSocket(socket: any): void;
-  getWebSockets(): { send(message: string): void }[];
 }
 
 /** A request that reads or changes the lock's record. */
 type LockRequest = Exclude<ObjectRequest, { kind: "watch" | "raise" }>;
-
-declare const WebSocketPair: new () => [unknown, unknown];
 
 const KEY = "__tenure:1:lock";
 
@@ -40,7 +36,7 @@ export class LockObject {
   declare readonly __DURABLE_OBJECT_BRAND: never;
   readonly #state: ObjectState;
   readonly #watchers = new Watchers();
-  readonly #queue = new WaiterQueue(() => this.#wake());
+  readonly #queue = new WaiterQueue(() => this.#watchers.wake());
   /** The `expires` of the lock's record, as last read or written. */
   #expires = 0;
 
@@ -50,12 +46,6 @@ export class LockObject {
 
   async fetch(request: Request): Promise<Response> {
     const headers = { [VERSION_HEADER]: "1" };
-    if (request.url === OBJECT_URL && request.headers.get("Upgrade") === "websocket") {
-      const { 0: webSocket, 1: ours } = new WebSocketPair();
-      // The object can hibernate while this socket is open.
-      this.#state.acceptWebSocket(ours);
-      return new Response(null, { status: 101, webSocket } as ResponseInit);
-    }
     const message: unknown = request.url === OBJECT_URL && (await request.json().catch(() => undefined));
     if (!isRequest(message)) return new Response("not a request of Tenure's store", { status: 400, headers });
     if (message.kind === "watch") return new Response(this.#watchers.add(message.slots), { headers });
@@ -66,13 +56,6 @@ export class LockObject {
       if (error instanceof StoreError) return new Response(error.message, { status: 501, headers });
       throw error;
     }
-  }
-
-  webSocketMessage(): void {}
-
-  /** Completes the closing handshake, which older compatibility dates leave to the object. */
-  webSocketClose(socket: { close(code: number): void }): void {
-    ignoringClosed(() => socket.close(1000));
   }
 
   async #execute(request: Exclude<ObjectRequest, { kind: "watch" }>): Promise<ObjectReply> {
@@ -191,7 +174,7 @@ export class LockObject {
 
     if (next) await this.#store(next);
     // A reader may wait for room in a full list. Once the lock is free, the queue wakes the next waiter.
-    if (reply.kind === "released" && this.#expires > now) this.#wake();
+    if (reply.kind === "released" && this.#expires > now) this.#watchers.wake();
     return reply;
   }
 
@@ -211,11 +194,6 @@ export class LockObject {
     await this.#state.storage.put(KEY, lock);
     this.#expires = lock.expires;
   }
-
-  #wake(): void {
-    this.#watchers.wake();
-    for (const socket of this.#state.getWebSockets()) ignoringClosed(() => socket.send("free"));
-  }
 }
 
 const GONE = { kind: "gone" } as const;
@@ -233,13 +211,4 @@ function isRequest(message: unknown): message is ObjectRequest {
   if (kind === "release" || kind === "releaseShared" || kind === "inspectOwn") return true;
   const hasTtl = ["acquire", "claim", "renew", "acquireShared", "renewShared", "takeOver"].includes(kind as string);
   return hasTtl && Number.isSafeInteger(ttl) && Number(ttl) > 0;
-}
-
-/** A waiter's socket may be closing. */
-function ignoringClosed(action: () => void): void {
-  try {
-    action();
-  } catch {
-    // The waiter also polls.
-  }
 }

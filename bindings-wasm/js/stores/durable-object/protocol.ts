@@ -55,7 +55,7 @@ export type ObjectReply =
 
 /**
  * A POST carries a request. The response to `{ kind: "watch" }` stays open, and gets a byte for each release or
- * expiry; earlier clients open a WebSocket for that. The host is never resolved.
+ * expiry. The host is never resolved.
  */
 export const OBJECT_URL = "https://tenure.invalid/v1";
 
