@@ -324,7 +324,6 @@ test("page record 1 is written, so that a released endpoint can read it", limit,
 });
 
 const withoutRecords = {
-  "an older LockObject": [objectStore((body) => body.replace(/"(read|record|takeOver)"/, '"new"')).store, /deploy/],
   "a PostgreSQL user without their table": [postgres(poolAt(login(database, "bare")), quiet), /tenure_v1_holder/],
   "a Redis user without their keys": [redis(login(server, "bare"), quiet), /__tenure:/],
 };

@@ -19,7 +19,6 @@ export type ObjectRequest =
   | ReaderRequest
   | { kind: "raise"; token: string };
 
-/** An earlier object ignores `enqueue` and `once`, and so answers `granted` or `busy`. */
 export interface AcquireRequest {
   kind: "acquire";
   nonce: string;

@@ -34,7 +34,7 @@ class QueuedWait {
   /** The nonces that were granted the lock. Their renewals must extend a lease, and never just an entry. */
   readonly #granted = new Set<Nonce>();
   #roundTrip: Micros = 0;
-  /** Set while it waits without an entry, because the queue is full or the object is too old to have one. */
+  /** Set while it waits without an entry, because the queue is full. */
   #watch: AbortController | undefined;
 
   constructor(backend: QueueBackend) {

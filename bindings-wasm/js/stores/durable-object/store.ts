@@ -5,7 +5,7 @@ import { PendingCall } from "../../base/pending-call.js";
 import type { Call, Store } from "../../base/store.js";
 import type { Reply } from "../../base/vocabulary.js";
 import { permanent, serverText, timedOut } from "../failures.js";
-import { unlessAborted, warner } from "../self-check.js";
+import { unlessAborted } from "../self-check.js";
 import { OBJECT_URL, type ObjectReply, type ObjectRequest, VERSION_HEADER } from "./protocol.js";
 import { inQueue } from "./queued-wait.js";
 import { toNonce, toReply, toTtl } from "./translate.js";
@@ -19,17 +19,6 @@ export interface ObjectNamespace {
 /** How long after the end of its watch a waiter opens another, and at most after failures, in ms. */
 const RECONNECT = 100;
 const MAX_RECONNECT = 15_000;
-
-const DEPLOY = "deploy LockObject from a current version of Tenure";
-
-/** What needs these requests, which an earlier object refuses. */
-const FEATURES: Partial<Record<ObjectRequest["kind"], string>> = {
-  raise: "periods",
-  inspectOwn: "tenure/server",
-  record: "holder records and take-overs",
-  read: "take-overs",
-  takeOver: "take-overs",
-};
 
 /** @internal */
 export interface ObjectBackend {
@@ -54,20 +43,12 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
   // A stub that has thrown stays broken, so each request has its own.
   const post = async (lock: string, request: ObjectRequest): Promise<Response> =>
     namespace.get(namespace.idFromName(lock)).fetch(OBJECT_URL, { method: "POST", body: JSON.stringify(request) });
-  const warn = warner({});
 
   async function exchange(lock: string, request: ObjectRequest): Promise<ObjectReply> {
     const response = await post(lock, request).catch(rethrow);
     const body = await response.text().catch(rethrow);
     if (!response.headers.has(VERSION_HEADER)) throw wrongClass();
-    // The object was rolled back to a version without a queue.
-    if (response.status === 400 && request.kind === "claim") return { kind: "gone" };
-    if (!response.ok) {
-      const feature = FEATURES[request.kind] ?? "readers, and semaphores without slotsOnly";
-      const isUnknown = response.status === 400 && (request.kind in FEATURES || /^inspect$|Shared$/.test(request.kind));
-      const advice = isUnknown ? `; for ${feature}, ${DEPLOY}` : "";
-      throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}${advice}`);
-    }
+    if (!response.ok) throw permanent("other", `the Durable Object refused the request: ${serverText(body, [])}`);
     return JSON.parse(body) as ObjectReply;
   }
 
@@ -79,7 +60,6 @@ export function durableObject(namespace: ObjectNamespace): Store & Closable {
     const response = await post(call.lock, { kind: "watch", slots: call.slots });
     const reader = response.body!.getReader();
     const close = () => void reader.cancel().catch(() => {});
-    if (response.status === 400) warn(`waiters only poll: for wake-ups, ${DEPLOY}`);
     if (signal.aborted || !response.ok || !response.headers.has(VERSION_HEADER)) return close();
     signal.addEventListener("abort", close);
     const follow = async () => {
