@@ -6,7 +6,7 @@ import { optionFile } from "./option-file.js";
 export function certificateFile(option: string, path: string, passphrase: string | undefined): () => string {
   const read = optionFile(option, path);
   return () => {
-    // Each file that was joined into a bundle may start with a byte order mark, and lack its last line end.
+    // Joining files into a bundle leaves their byte order marks in the middle, and may leave no line end between them.
     const text = read().replaceAll(/\uFEFF|(?<=-----)(?=-----BEGIN )/g, "\n");
     const cause = fault(option, text, passphrase);
     if (cause) throw new TypeError(`${path} for the URL option \`${option}\` ${cause}`);

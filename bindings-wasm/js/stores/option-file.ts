@@ -53,7 +53,7 @@ function readBounded(path: string): string {
     let size = 0;
     while (size <= MAX_SIZE) {
       const length = fs.readSync(descriptor, chunk, 0, CHUNK_SIZE, null);
-      if (length === 0) return Buffer.concat(parts).toString("utf8");
+      if (length === 0) return new TextDecoder().decode(Buffer.concat(parts));
       parts.push(Buffer.from(chunk.subarray(0, length)));
       size += length;
     }
@@ -63,10 +63,10 @@ function readBounded(path: string): string {
   }
 }
 
-/** Like `optionFile`, without a byte order mark, the line end and any blank lines after it. */
+/** Like `optionFile`, without the line end and any blank lines after it. */
 export function passwordFile(path: string): () => string {
   const read = optionFile("password_file", path);
-  return () => read().replaceAll(/^\uFEFF|[\r\n]\s*$/g, "");
+  return () => read().replace(/[\r\n]\s*$/, "");
 }
 
 /** Calls `load` now, and returns a function that calls it again. If that throws, the last result is returned. */
