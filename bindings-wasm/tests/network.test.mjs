@@ -67,8 +67,50 @@ dns.lookup = async (name, options, done) => {
 test("connect_timeout is in seconds or has a unit", async () => {
   const { connectTimeoutIn } = await inner("stores/timeouts");
   const read = (value) => connectTimeoutIn(`redis://host?a=b&connect_timeout=${value}`);
-  assert.deepEqual(["30", "1.5", "2s", "250ms&c=d", "", "soon"].map(read), [30_000, 1_500, 2_000, 250, 15_000, 15_000]);
+  assert.deepEqual(
+    ["30", "1.5", "2s", "250ms&c=d", "", "3%20s#e"].map(read),
+    [30_000, 1_500, 2_000, 250, 15_000, 3_000],
+  );
   for (const value of ["0", "-1", "99999999999"]) assert.equal(read(value), 2 ** 31 - 1);
+});
+
+test("every store refuses a malformed connect_timeout", async () => {
+  const { host } = new URL(cache.url);
+  const fromUrl = (start) => (option) => new LockManager(start + option, quiet);
+  const stores = {
+    redis: fromUrl(`redis://${host}?`),
+    "a socket": fromUrl(`unix://${folder()}/redis?`),
+    redlock: fromUrl(`redlock://${host},127.0.0.1:1,127.0.0.1:2?`),
+    etcd: fromUrl(`etcd://${host}?`),
+    "Azure with a key": fromUrl(`azure-blob+http://account:a2V5@${host}/locks?`),
+    "Azure with a signature": fromUrl(`azure-blob+http://${host}/locks?sig=a&`),
+    "redis() over HTTP": (option) => redis(`http://${host}?${option}`),
+    "etcd()": (option) => etcd(`http://${host}?${option}`),
+    "azureBlob()": (option) => azureBlob(`http://${host}/locks?${option}`),
+    "a pg.Pool": (option) => postgres(new pg.Pool({ connectionString: `postgres://${host}/app?${option}` }), quiet),
+  };
+  const message = "`connect_timeout` has an unsupported value: write a number of seconds";
+  for (const [title, open] of Object.entries(stores)) {
+    await open("connect_timeout=30s").close();
+    for (const value of ["soon", "1m", "1,5", "1.2.3", "s"]) {
+      assert.throws(() => open(`connect_timeout=${value}`), { name: "TypeError", message }, `${title}: ${value}`);
+    }
+  }
+});
+
+test("a PostgreSQL client's own longer timeout extends the connect", async () => {
+  const { connectTimeoutOf } = await inner("stores/postgres/timeouts");
+  const connectionString = "postgres://host/app?connect_timeout=40";
+  for (const [options, expected] of [
+    [{ connectionString }, 40_000],
+    [{ connectionString, connectionTimeoutMillis: 20_000 }, 20_000],
+    [{ connectionTimeoutMillis: 5_000 }, 15_000],
+    [{ connect_timeout: 30 }, 30_000],
+    [{ connect_timeout: Infinity }, 2 ** 31 - 1],
+    [{ connect_timeout: null }, 15_000],
+  ]) {
+    assert.equal(connectTimeoutOf({ options }), expected, JSON.stringify(options));
+  }
 });
 
 test("the built-in Redis client has keepalives", limit, async (t) => {

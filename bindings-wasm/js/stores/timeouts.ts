@@ -17,13 +17,23 @@ const UNLIMITED = 2 ** 31 - 1;
 
 /**
  * Reads a URL's `connect_timeout`: seconds, or a number with the unit `ms` or `s`. As in libpq, 0 or less means no
- * limit. Any other value may be meant for another client, and leaves the default.
+ * limit, and an empty value the default. Throws a `TypeError` for any other value.
  */
 export function connectTimeoutIn(url: string): number {
-  const [, number, unit] = /[?&]connect_timeout=(-?\d*\.?\d+)(m?s)?(&|#|$)/.exec(url) ?? [];
-  if (!number) return CONNECT_TIMEOUT;
-  const timeout = Math.ceil(Number(number) * (unit === "ms" ? 1 : 1_000));
-  return timeout > 0 && timeout < UNLIMITED ? timeout : UNLIMITED;
+  const value = new URLSearchParams(/\?[^#]*/.exec(url)?.[0]).get("connect_timeout");
+  if (!value) return CONNECT_TIMEOUT;
+
+  const [, number, unit] = /^ *(-?[\d.]+) *(m?s)? *$/.exec(value) ?? [];
+  const timeout = Number(number) * (unit === "ms" ? 1 : 1_000);
+  if (Number.isNaN(timeout)) {
+    throw new TypeError("`connect_timeout` has an unsupported value: write a number of seconds");
+  }
+  return toTimerDelay(timeout);
+}
+
+/** Rounds a timeout up to what a timer takes. 0 or less means no limit. */
+export function toTimerDelay(timeout: number): number {
+  return timeout > 0 && timeout < UNLIMITED ? Math.ceil(timeout) : UNLIMITED;
 }
 
 /** Tells a request that timed out from one that failed otherwise or was cancelled. */

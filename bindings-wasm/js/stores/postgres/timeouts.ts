@@ -1,6 +1,6 @@
 // Reads the timeouts of the user's client, and says which one it lacks.
 import type { StoreError } from "../../base/errors.js";
-import { CONNECT_TIMEOUT, connectTimeoutIn } from "../timeouts.js";
+import { CONNECT_TIMEOUT, connectTimeoutIn, toTimerDelay } from "../timeouts.js";
 import { isPgPool } from "./pool.js";
 import { isPostgresJs } from "./postgres-js.js";
 
@@ -21,8 +21,9 @@ export function connectTimeoutOf(client: object): number {
     connectionTimeoutMillis: ms,
     connect_timeout: seconds,
   } = (client as Configured).options ?? {};
-  const own = ms ? `${ms}ms` : seconds;
-  return Math.max(CONNECT_TIMEOUT, connectTimeoutIn(own ? `?connect_timeout=${own}` : connectionString));
+  const inUrl = connectTimeoutIn(connectionString);
+  const own = Number(ms) || Number(seconds) * 1_000;
+  return Math.max(CONNECT_TIMEOUT, own ? toTimerDelay(own) : inUrl);
 }
 
 /** Returns what is wrong with a client on which a request timed out with `error`, unless it recovers by itself. @internal */
