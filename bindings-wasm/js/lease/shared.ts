@@ -1,8 +1,7 @@
 import type { ErrorReporter } from "./error-reporter.js";
 import type { NestingCheck } from "./nesting.js";
 import type { ManagerOptions } from "../base/options.js";
-import type { Role } from "./role.js";
-import type { Store } from "../base/store.js";
+import type { PermitStore, Store } from "../base/store.js";
 import type { TokenHistory } from "./token-history.js";
 import type { Token } from "../base/vocabulary.js";
 
@@ -20,7 +19,19 @@ export interface Shared {
 /** What `query()` reads of a request. */
 export interface Listed {
   readonly name: string;
-  readonly role: Role;
+  readonly role: ListedRole;
   /** Set while it is held. */
   readonly token?: Token | undefined;
+}
+
+/** What `query()` reads of a request's role. */
+export interface ListedRole {
+  readonly shared?: boolean;
+  /**
+   * Set for a permit that is one lease. It stays out of the manager's queue for the name, where it would hold back
+   * readers while it waits for a slot. Its caller has another way after a permanent refusal, so that is not reported.
+   */
+  readonly permit?: PermitStore;
+  /** Set for a writer's turnstile, which `query()` omits. */
+  readonly hidden?: boolean;
 }
