@@ -1,4 +1,4 @@
-// The folders of js/ import each other in one direction, which ARCHITECTURE.md shows.
+// The folders of js/ import each other in one direction, which ARCHITECTURE.md shows, and its files in no cycle.
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -38,4 +38,19 @@ test("a file imports only from its own folder and from rows below it", () => {
   const between = imports.filter(({ from, to }) => placeOf(from) !== placeOf(to));
   const upwards = between.filter(({ from, to }) => !(rows.get(placeOf(to)) > rows.get(placeOf(from))));
   assert.deepEqual(upwards, []);
+});
+
+test("no files import each other in a cycle, even for a type", () => {
+  const cycles = [];
+  const visited = new Set();
+  function visit(file, importers) {
+    if (importers.includes(file)) cycles.push([...importers.slice(importers.indexOf(file)), file].join(" -> "));
+    if (visited.has(file)) return;
+
+    visited.add(file);
+    for (const imported of new Set(importsOf(file))) visit(imported, [...importers, file]);
+  }
+
+  for (const file of files) visit(file, []);
+  assert.deepEqual(cycles, []);
 });
