@@ -57,13 +57,22 @@ async function compile(project) {
     throw new Error(`${project} does not compile:\n${stdout}${stderr}`);
   }
 }
+
+/** Replaces the declarations of the constant and the type `name` with an export of the class that they stand for. */
+async function declareAsClass(file, name) {
+  const alias = new RegExp(`^export declare const ${name}: .*\\nexport type ${name} = (\\w+);$`, "m");
+  const text = await readFile(file, "utf8");
+  if (!alias.test(text)) throw new Error(`${file} does not declare ${name} as expected`);
+  await writeFile(file, text.replace(alias, `export { $1 as ${name} };`));
+}
+
 await Promise.all(["tsconfig.json", "tsconfig.cjs.json"].map(compile));
 // A user's own declarations can only name the class, or add to it, if the package exports it as a class.
-for (const file of ["dist/slim.d.ts", "dist/cjs/slim.d.ts"]) {
-  const alias = /^export declare const LockManager: .*\nexport type LockManager = Manager;$/m;
-  const text = await readFile(file, "utf8");
-  if (!alias.test(text)) throw new Error(`${file} does not declare LockManager as expected`);
-  await writeFile(file, text.replace(alias, "export { Manager as LockManager };"));
+for (const dist of ["dist", "dist/cjs"]) {
+  await declareAsClass(`${dist}/slim.d.ts`, "LockManager");
+  for (const file of await readdir(`${dist}/election/with-modules`)) {
+    if (file.endsWith(".d.ts")) await declareAsClass(`${dist}/election/with-modules/${file}`, "Election");
+  }
 }
 await writeNodeChunks(nodeModules);
 await writeFile("dist/cjs/package.json", '{ "type": "commonjs" }\n');
@@ -81,7 +90,10 @@ for (const [condition, query] of Object.entries({ workerd: "", "edge-light": "?m
     await writeFile(`dist/generated/modules/${name}${suffix}`, provider(name, imports, "compiled"));
   }
   for (const entry of entries) {
-    const text = (await readFile(`dist/entries/${entry}`, "utf8")).replaceAll(/(modules\/\w+)\.js/g, `$1${suffix}`);
+    const text = (await readFile(`dist/entries/${entry}`, "utf8"))
+      // Wrangler uploads every module that an import leads to, even in unused code. So `Election` brings none here.
+      .replace(/with-modules\/\w+\.js/, "election.js")
+      .replaceAll(/(modules\/\w+)\.js/g, `$1${suffix}`);
     await writeFile(`dist/entries/${entry.replace(".js", suffix)}`, text);
   }
 }

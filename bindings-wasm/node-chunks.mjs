@@ -1,6 +1,6 @@
 // Joins the compiled files into a few chunks for Node, where opening a file takes longer than parsing it. Bundlers get
 // the single files through the condition `module`, because they can leave out more of those.
-import { readdir } from "node:fs/promises";
+import { readFile, readdir } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { join, relative, sep } from "node:path";
 
@@ -12,7 +12,7 @@ const CHUNKS = [
   [/^stores\/redis\//, "redis"],
   [/^(stores\/postgres|fenced)\//, "postgres"],
   [/^stores\/(azure|page-blob|etcd|durable-object\/|memory|url)/, "other-stores"],
-  [/^(base|runtime|wasm|lease|pool|waiting|sharing|manager)\/|^(stores\/[\w-]+|common)\.js$/, "locks"],
+  [/^(base|runtime|wasm|lease|pool|waiting|sharing|manager|election)\/|^(stores\/[\w-]+|common)\.js$/, "locks"],
 ];
 
 /** Writes the chunks for the files in dist/. `nodeModules` is the folder that has Rollup. */
@@ -23,6 +23,7 @@ export async function writeNodeChunks(nodeModules) {
     input: [...entries.sort().map((file) => `dist/entries/${file}`), "dist/slim.js"],
     external: /^node:/,
     treeshake: false,
+    plugins: [{ name: "defer-election-modules", transform: deferElectionModules }],
     onwarn({ message }) {
       throw new Error(`cannot build the chunks for Node: ${message}`);
     },
@@ -38,9 +39,25 @@ export async function writeNodeChunks(nodeModules) {
       minifyInternalExports: false,
       generatedCode: { preset: "es2015", symbols: false },
       esModule: true,
+      // Jest cannot run `import()` in CommonJS.
+      dynamicImportInCjs: false,
     });
   }
   await bundle.close();
+}
+
+/** Makes a store's entry point load the WebAssembly modules of its `Election` at the first election, not at the start. */
+async function deferElectionModules(code) {
+  const [statement, file] = /^export \{ Election \} from "\.\.\/(election\/with-modules\/.*)";$/m.exec(code) ?? [];
+  if (!statement) return undefined;
+
+  const modules = (await readFile(`dist/${file}`, "utf8")).match(/generated\/modules\/\w+\.js/g);
+  const statements = [
+    'export { Election } from "../election/election.js";',
+    'import { deferModule } from "../election/deferred-modules.js";',
+    ...modules.map((module) => `deferModule(() => import("../${module}"));`),
+  ];
+  return code.replace(statement, statements.join("\n"));
 }
 
 function chunkOf(file) {

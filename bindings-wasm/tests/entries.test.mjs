@@ -33,7 +33,11 @@ const KINDS = [
 
 for (const store of Object.keys(STORES)) {
   test(`tenure/${store} has the classes of tenure, and no other store's code`, limit, async () => {
-    const all = { ...(await import("tenure")), ...(await import("tenure/cloudflare")) };
+    const all = {
+      ...(await import("tenure")),
+      ...(await import("tenure/cloudflare")),
+      ...(await import("tenure/election")),
+    };
     const entry = await import(`tenure/${store}`);
     for (const [name, value] of Object.entries(entry)) assert.equal(value, all[name], name);
     assert.deepEqual(Object.keys(createRequire(import.meta.url)(`tenure/${store}`)).toSorted(), Object.keys(entry));

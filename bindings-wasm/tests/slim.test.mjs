@@ -20,7 +20,7 @@ test("the slim package says what it lacks, until it has it", async () => {
   assert.deepEqual([await run(), await run()], [true, false]);
   assert.equal(await locks.request("exports", { limit: 1, slotsOnly: true }, (permit) => permit.slot), 0);
   const store = etcd("http://127.0.0.1", { fetch: () => assert.fail("it sent a request") });
-  await assert.rejects(new LockManager(store).acquire("nightly"), /lease.wasm has no stores/);
+  await assert.rejects(new LockManager(store).acquire("nightly"), /module is missing: pass tenure.wasm to init/);
   const object = new LockObject({ storage: { get: async () => {}, put: () => assert.fail("it stored something") } });
   const namespace = {
     idFromName() {},

@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { whenAborted } from "../base/abort.js";
 import { toLeaseOptions, toLockName, toStore, toTiming, toValue } from "../lease/arguments.js";
+import { loadDeferredModules } from "./deferred-modules.js";
 import { askDirectly } from "../stores/direct-request.js";
 import { Driver } from "../lease/driver.js";
 import { electing } from "../wasm/election-protocol.js";
@@ -82,6 +83,9 @@ export class Election implements AsyncDisposable {
       refuseGenerator(callback);
       return toValue(value);
     });
+    const loading = loadDeferredModules();
+    if (loading) await loading;
+
     const protocol = electing(this.#store, this.#leaders, () => value);
     const lease = await this.#locks.acquireWith(protocol, this.name, options);
     if (!lease) throw new LeaseDeniedError(this.name, "busy");
@@ -96,6 +100,9 @@ export class Election implements AsyncDisposable {
   leader(): Promise<Leader | null>;
   async leader(options?: object): Promise<Leader | null> {
     this.#warnOfIgnored(options, "leader(), which takes none");
+    const loading = loadDeferredModules();
+    if (loading) await loading;
+
     if (this.#locks[LIFETIME].isClosed) throw closedError(this.name);
     const sight = await askDirectly((signal) => this.#leaders.look(this.name, signal));
     return sight ? { token: sight.leader.token, value: sight.value } : null;
@@ -108,6 +115,9 @@ export class Election implements AsyncDisposable {
   async *leaders(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<Leader | null, never, void> {
     const { signal, ...ignored } = options;
     this.#warnOfIgnored(ignored, "leaders(), which takes only `signal`");
+    const loading = loadDeferredModules();
+    if (loading) await loading;
+
     const lifetime = this.#locks[LIFETIME];
     if (lifetime.isClosed) throw closedError(this.name);
     const changes: (Leader | null)[] = [];
