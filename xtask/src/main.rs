@@ -30,6 +30,7 @@ mod install_table;
 mod interop;
 mod invariants;
 mod jobs;
+mod kit_archive;
 mod lanes;
 mod languages;
 mod links;
@@ -232,6 +233,7 @@ fn main() -> ExitCode {
         ["failover", args @ ..] => failover::run_with(args),
         ["network", args @ ..] => network::run_with(args),
         ["behaviour", args @ ..] => behaviour::run_with(args),
+        ["c", "kit"] => setup::require("embedded").and_then(|()| report::of(kit_archive::steps)),
         ["c", args @ ..] => c::run_with(args),
         ["dotnet", "pack", options @ ..] => dist::nuget::pack(options),
         ["servers", "--", command, args @ ..] => servers::run("redis", command, args),

@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result};
 use crate::{
     behaviour, bench, bindings, budgets, c, chaos, check, ci, compat, cross, crowd, determinism,
     dist, drivers, elections, examples, failover, firmware, fuzz, install_table, interop,
+    kit_archive,
     languages::{dotnet, go},
     lite, model, network, ordinary_user, package, portability, proof, python, readme,
     report::{self, Report},
@@ -295,5 +296,5 @@ fn embedded(report: &mut Report) {
     firmware::steps(report);
     c::firmware::steps(report);
     budgets::check_flash(report);
-    c::kit::steps(report);
+    kit_archive::steps(report);
 }

@@ -57,10 +57,6 @@ pub(crate) fn run_with(args: &[&str]) -> Result<()> {
             setup::require("embedded")?;
             report::of(firmware::steps)
         }
-        ["kit"] => {
-            setup::require("embedded")?;
-            report::of(kit::steps)
-        }
         ["hostile", sequences] => hostile::calls(sequences.parse()?),
         ["examples"] => {
             install_libraries(Profile::Debug).and_then(|()| parallel::all(consumer_tests()?))

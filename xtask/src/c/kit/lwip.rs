@@ -7,13 +7,13 @@ use crate::shell::{command, output, run};
 
 /// A C compiler, and the symbol through which its C library's `errno` is read.
 #[derive(Clone, Copy)]
-pub(in crate::c) struct Toolchain {
+pub(crate) struct Toolchain {
     compiler: &'static str,
     errno: &'static str,
 }
 
 pub(in crate::c) const GLIBC: Toolchain = Toolchain { compiler: "gcc", errno: "__errno_location" };
-pub(super) const NEWLIB: Toolchain = Toolchain { compiler: "arm-none-eabi-gcc", errno: "__errno" };
+pub(crate) const NEWLIB: Toolchain = Toolchain { compiler: "arm-none-eabi-gcc", errno: "__errno" };
 
 const LWIP_FUNCTIONS: [&str; 10] = [
     "lwip_close",
@@ -29,7 +29,7 @@ const LWIP_FUNCTIONS: [&str; 10] = [
 ];
 
 /// Checks that the port calls lwIP's functions, and reads the `errno` that those set.
-pub(in crate::c) fn compile_with_each_errno(toolchain: Toolchain) -> Result<()> {
+pub(crate) fn compile_with_each_errno(toolchain: Toolchain) -> Result<()> {
     for (setting, errno) in [
         ("-DLWIP_PROVIDE_ERRNO", "errno"),
         ("-DLWIP_ERRNO_STDINCLUDE", toolchain.errno),

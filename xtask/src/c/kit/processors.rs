@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use super::files::{object_path, source_folder};
 use crate::shell::{command, output, root};
 
-pub(super) const LINUX: &str = "x86_64-unknown-linux-gnu";
+pub(crate) const LINUX: &str = "x86_64-unknown-linux-gnu";
 
 /// A C compiler, and the options that select its C library.
 type Toolchain = (&'static str, &'static str);
@@ -45,7 +45,7 @@ pub(crate) fn triples() -> Vec<&'static str> {
 }
 
 /// Checks each object's exports, and links a test program with each device's object.
-pub(super) fn link_each(kit: &Path) -> Result<()> {
+pub(crate) fn link_each(kit: &Path) -> Result<()> {
     for triple in triples() {
         exports_only_the_lock(&kit.join(object_path(triple))).context(triple)?;
     }

@@ -1,9 +1,6 @@
 //! Compiles and runs the C kit's test programs in `bindings-c/kit/tests`.
 
-use std::{
-    ops::RangeInclusive,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use tenure_servers::redis;
@@ -17,13 +14,11 @@ use crate::{
         parallel::{self, Test},
         toolchain::{SANITISED, compiled, pkg_config},
     },
-    drivers,
     shell::{command, run},
 };
 
 const C99: [&str; 6] = ["-std=c99", "-Wall", "-Wextra", "-Wconversion", "-Werror", "-pedantic"];
 const KIT_SOURCES: [&str; 2] = ["src/tenure_lock.c", "src/tenure_lock_socket.c"];
-const DRIVER_SEEDS: RangeInclusive<u32> = 1..=10;
 
 /// Returns the test of the kit's sources on the installed library.
 pub(in crate::c) fn on_the_whole_library() -> Result<Test> {
@@ -37,13 +32,8 @@ pub(in crate::c) fn on_the_whole_library() -> Result<Test> {
 }
 
 /// Runs the fault tests on the prebuilt object of the unpacked `kit`.
-pub(super) fn behaves_with_its_object(kit: &Path) -> Result<()> {
+pub(crate) fn behaves_with_its_object(kit: &Path) -> Result<()> {
     behaves(&compile(kit, "behaviour", &["behaviour.c", "faulty_host.c"])?)
-}
-
-pub(super) fn passes_the_driver_check(kit: &Path) -> Result<()> {
-    let driver = compile(kit, "driver", &["driver.c"])?;
-    drivers::passes("the C kit", &command(driver), DRIVER_SEEDS)
 }
 
 /// Runs a fault-test program against a new Redis, for at most 300 s.
@@ -53,7 +43,7 @@ fn behaves(program: &Path) -> Result<()> {
 }
 
 /// Compiles `tests` with the unpacked kit and the sanitisers, and returns the program's path.
-fn compile(kit: &Path, name: &str, tests: &[&str]) -> Result<PathBuf> {
+pub(crate) fn compile(kit: &Path, name: &str, tests: &[&str]) -> Result<PathBuf> {
     let program = kit.with_file_name(name);
     let mut gcc = command("gcc");
     gcc.current_dir(kit).args(C99).args(SANITISED).arg("-Iinclude");
