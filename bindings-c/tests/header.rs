@@ -1,4 +1,4 @@
-//! Checks that include/tenure.h matches the library and stays compatible with earlier releases.
+//! Checks that include/tenure.h matches the library.
 
 use tenure_c::{
     TENURE_ABI_VERSION, TENURE_VERSION_MAJOR, TENURE_VERSION_MINOR, TENURE_VERSION_PATCH,
@@ -10,11 +10,6 @@ use crate::abi;
 #[test]
 fn header_matches_the_source() {
     abi::assert_up_to_date("include/tenure.h");
-}
-
-#[test]
-fn header_keeps_released_declarations() {
-    abi::assert_compatible_with_releases("tenure.h");
 }
 
 #[test]

@@ -7,7 +7,6 @@
 
 mod abi;
 mod header;
-mod kit_headers;
 mod redis_lock;
 mod settings;
 mod vectors;

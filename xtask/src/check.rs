@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    api, bench, docs, forwarding,
+    bench, docs, forwarding,
     install_table::missing_tools,
     invariants, links, linters, lite, mutants, package, portable_command,
     report::Report,
@@ -35,7 +35,13 @@ pub(crate) fn compiling_steps(report: &mut Report) {
         run(portable_command::make_portable(&mut clippy()).args(["--", "-D", "warnings"]))
     });
     report.step("check: tenure-lite for wasm32 and thumbv7m", lite::lint_for_targets);
-    report.step("check: rustdoc's lints, and the released Rust API", api::is_compatible);
+    report.step("check: rustdoc's lints", rustdoc);
+}
+
+fn rustdoc() -> Result<()> {
+    let mut doc = cargo(["doc", "--workspace", "--lib", "--all-features", "--no-deps", "--locked"]);
+    // An example brings in the features that the tests enable, so clippy's build is reused.
+    run(doc.args(["--example", "nightly"]).env("RUSTDOCFLAGS", "-D warnings"))
 }
 
 /// Lints the crates that have features with each of them.

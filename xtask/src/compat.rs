@@ -1,9 +1,11 @@
 //! Runs each released command beside the current one, on every store.
 
-use std::{fs, path::PathBuf};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
-use anyhow::{Context as _, Result};
-use tempfile::TempDir;
+use anyhow::Result;
 
 use crate::{
     releases,
@@ -14,40 +16,31 @@ use crate::{
 /// Checks that each released command and the current one exclude each other, and that tokens rise
 /// across both.
 pub(crate) fn steps(report: &mut Report) {
-    let mut commits = Vec::new();
     report.step("compat: build the released commands and the current one", || {
-        commits = releases::all()?;
-        commits.iter().try_for_each(|commit| build_released(commit))?;
+        // The releases share most of their dependencies.
+        let builds = tempfile::tempdir()?;
+        for commit in releases::ALL {
+            if !released(commit).exists() {
+                build_released(commit, builds.path())?;
+            }
+        }
         build(&["tenure", "tenure-compat"])
     });
+
     let programs = target().join("debug");
-    for commit in commits {
+    for commit in releases::ALL {
         let mut compat = command(programs.join("tenure-compat"));
-        compat.env("TENURE", programs.join("tenure")).env("TENURE_RELEASED", released(&commit));
+        compat.env("TENURE", programs.join("tenure")).env("TENURE_RELEASED", released(commit));
         report.tests(&format!("compat: {commit} and the current command together"), &mut compat);
     }
 }
 
-/// Unpacks a released commit into a temporary folder.
-fn released_source(commit: &str) -> Result<TempDir> {
-    // Outside the checkout, where cargo does not take it for a part of this workspace.
-    let source = tempfile::tempdir()?;
-    let archive = source.path().join("source.tar");
-    run(command("git").args(["archive", commit, "--output"]).arg(&archive))
-        .with_context(|| format!("this needs a clone whose history contains {commit}"))?;
-    run(command("tar").arg("-xf").arg(&archive).current_dir(source.path()))?;
-    Ok(source)
-}
-
-fn build_released(commit: &str) -> Result<()> {
-    if released(commit).exists() {
-        return Ok(());
-    }
-    let source = released_source(commit)?;
+fn build_released(commit: &str, builds: &Path) -> Result<()> {
+    let source = releases::unpack(commit)?;
     let mut build = plain_cargo(["build", "--quiet", "--locked", "--package=tenure-cli"]);
-    run(build.current_dir(source.path()).env("CARGO_TARGET_DIR", source.path().join("target")))?;
+    run(build.current_dir(source.path()).env("CARGO_TARGET_DIR", builds))?;
     fs::create_dir_all(target().join(commit))?;
-    fs::copy(source.path().join("target/debug/tenure"), released(commit))?;
+    fs::copy(builds.join("debug/tenure"), released(commit))?;
     Ok(())
 }
 

@@ -61,7 +61,7 @@ fn oxlint(programs: PathBuf) -> Result<()> {
     let exempt = fs::read_to_string(root().join("bindings-wasm/oxlint-exempt.txt"))?;
     let exempt = exempt.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let mut oxlint = command(programs.join("oxlint"));
-    oxlint.args(["--deny-warnings", "--deny", "correctness", "--ignore-pattern=tests/released"]);
+    oxlint.args(["--deny-warnings", "--deny", "correctness"]);
     run(oxlint.args(exempt.map(|path| format!("--ignore-pattern={path}"))))
 }
 

@@ -1,6 +1,5 @@
 //! `cargo xtask …`: every step of the project's set-up, checks and tests.
 
-mod api;
 mod behaviour;
 mod bench;
 mod bindings;
@@ -48,7 +47,7 @@ mod portable_command;
 mod proof;
 mod python;
 mod readme;
-mod record_release;
+mod released_docs;
 mod releases;
 mod report;
 mod repository;
@@ -105,13 +104,15 @@ Test tiers
 
 Single steps
   check [--ci|--quick|--compiling]
-                          format, lints, docs, API and feature sets; --ci leaves out the feature
+                          format, lints, docs and feature sets; --ci leaves out the feature
                           sets. Its two halves are --quick, which compiles nothing, and --compiling
   build BINDING           compile c, dotnet, drivers, go, portable, python or wasm
   programs BINDING [--exact NAME]
                           test the programs that `build` has made for c, dotnet or go
   programs drivers        run tenure-driver-check on the example drivers and five planted mistakes
-  api                     compare the public Rust API with that of each release
+  released-docs [LANGUAGE…]
+                          run the examples of the last release's docs against this code; or only
+                          those for rust (with the shell's), python, wasm, c, go or dotnet
   budgets [--update]      compare the counts of requests and the bundles' sizes with budgets.tsv;
                           --update rewrites it, with the firmware's flash if its tools are installed
   behaviour [--store NAME]
@@ -162,7 +163,6 @@ Single steps
 Other
   docs [--pages]          build the manual as a site into target/docs, and check its links; --pages
                           reuses the npm package and the fencing page of the last build
-  release                 record the interfaces and stored data of this commit in tests/released
   dist [TARGET…]          build the release files for these Rust targets into target/dist; by
                           default those for x86-64 Linux, the C kit, the sdist, the crates, and the
                           npm and NuGet packages; the target `nuget` packs the latter again, and
@@ -194,9 +194,8 @@ fn main() -> ExitCode {
         ["programs", "go", args @ ..] => languages::go::test_example(args),
         ["long", parts @ ..] => suites::long(parts),
         ["soak"] => suites::soak(),
-        ["api"] => api::is_compatible(),
+        ["released-docs", languages @ ..] => released_docs::run_with(languages),
         ["budgets", args @ ..] => budgets::run_with(args),
-        ["release"] => record_release::run_on_head(),
         ["dist", targets @ ..] => dist::write(targets),
         ["package"] => package::all().map(drop),
         ["repository", url] => repository::run(url),

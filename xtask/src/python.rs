@@ -31,14 +31,17 @@ pub(crate) fn build(report: &mut Report) {
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
-    let job = Job::with_servers("tests: python", || {
-        let mut python = module(&setup::python()?);
-        python.env("PYTHONPATH", target().join(DEBUG_PACKAGE));
-        let servers = prepare_pytest(&mut python, &target().join("debug/tenure"))?;
-        Ok((python, servers))
-    });
+    let job = Job::with_servers("tests: python", tests_of_the_built_package);
     queues.waiting.push(job.repeatable(Harness::Pytest, |_| true).limit(2_400));
     Ok(())
+}
+
+/// Returns the command that runs pytest on what [`build`] has built, and the servers that it needs.
+pub(crate) fn tests_of_the_built_package() -> Result<(Command, Vec<Server>)> {
+    let mut python = module(&setup::python()?);
+    python.env("PYTHONPATH", built_package());
+    let servers = prepare_pytest(&mut python, &target().join("debug/tenure"))?;
+    Ok((python, servers))
 }
 
 /// Runs the tests of `fork` with their full number of forks.
@@ -76,12 +79,6 @@ pub(crate) fn built_program(script: &str) -> Result<Command> {
 /// Returns the folder from which to import the package as it was last built.
 pub(crate) fn built_package() -> PathBuf {
     target().join(DEBUG_PACKAGE)
-}
-
-/// Writes the package's public names and signatures into the file `listing`.
-pub(crate) fn record(listing: &Path) -> Result<()> {
-    let mut python = program(&source().join("tests/test_released.py"))?;
-    Ok(fs::write(listing, shell::output(&mut python)?)?)
 }
 
 /// Returns the command that runs the benchmark on the wheel, which it installs into `folder`.

@@ -164,9 +164,14 @@ pub(crate) fn is_build_shared() -> bool {
     IS_SHARED.load(Ordering::Relaxed) || env::var_os(SHARED_BUILD).is_some()
 }
 
+/// Returns whether this is a job of the CI tier, for which everything is [`ALREADY_BUILT`].
+pub(crate) fn is_already_built() -> bool {
+    env::var(SHARED_BUILD).is_ok_and(|value| value == ALREADY_BUILT)
+}
+
 /// Runs a cargo command that builds a part of the workspace, unless that is [`ALREADY_BUILT`].
 pub(crate) fn run_build(build: &mut Command) -> Result<()> {
-    if env::var(SHARED_BUILD).is_ok_and(|value| value == ALREADY_BUILT) {
+    if is_already_built() {
         return Ok(());
     }
     run(build)

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Result, anyhow};
-use tenure_servers::{etcd, redis};
+use tenure_servers::{Server, etcd, redis};
 
 use crate::{
     build_tools::{self, C_COMPILER, NODE, NPM, WASM_OPT, WASM_TARGET},
@@ -78,6 +78,25 @@ const TRACES: &str = "wasm/traces.json";
 /// The page that shows a pause with and without a fence.
 pub(crate) const PAGE: &str = "site/index.html";
 
+/// The servers that the test files share.
+pub(crate) struct Servers {
+    etcd: Server,
+    redis: Server,
+}
+
+impl Servers {
+    pub(crate) fn start() -> Result<Self> {
+        Ok(Self { etcd: etcd::start(&[])?, redis: redis::start(&[])? })
+    }
+
+    /// Tells `tests` their ports, and the path of the command.
+    pub(crate) fn give_to<'a>(&self, tests: &'a mut Command) -> &'a mut Command {
+        tests.env("TENURE_ETCD", self.etcd.port().to_string());
+        tests.env("TENURE_REDIS", self.redis.port().to_string());
+        tests.env("TENURE_PROGRAM", target().join("debug/tenure"))
+    }
+}
+
 /// Builds the package with nothing that only its tests need, and prints the path of its tarball.
 pub(crate) fn pack() -> Result<()> {
     build_tools::require(&[C_COMPILER, NODE, NPM, WASM_OPT, WASM_TARGET])?;
@@ -111,17 +130,14 @@ pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
 /// Returns the job that runs one of [`SHARDS`] parts of the test files, on servers of its own.
 fn shard(number: u32) -> Job {
     let job = Job::with_servers(format!("tests: wasm, part {number} of {SHARDS}"), || {
-        let etcd = etcd::start(&[])?;
-        let redis = redis::start(&[])?;
+        let servers = Servers::start()?;
         let mut tests = node_tests();
-        tests.env("TENURE_ETCD", etcd.port().to_string());
-        tests.env("TENURE_REDIS", redis.port().to_string());
-        tests.env("TENURE_PROGRAM", target().join("debug/tenure"));
+        servers.give_to(&mut tests);
         if shell::is_build_shared() {
             // CI runs several shards at once, and Node would give each of them nearly every core.
             tests.arg("--test-concurrency=1");
         }
-        Ok((tests, vec![etcd, redis]))
+        Ok((tests, vec![servers.etcd, servers.redis]))
     });
     let uses_real_time = |test: &str| !virtual_time::in_javascript(&folder().join("tests"), test);
     let job = job.select([format!("--test-shard={number}/{SHARDS}")]);
@@ -151,22 +167,16 @@ pub(crate) fn program(script: &Path) -> Result<Command> {
     Ok(node)
 }
 
-/// Writes the package's exports and types, and a page's exchange with the lock endpoint, into the
-/// folder of a release.
-pub(crate) fn record(release: &Path) -> Result<()> {
-    package()?;
-    let node = |script: &str, output: &str| {
-        run(command("node").arg(folder().join("tests").join(script)).arg(release.join(output)))
-    };
-    node("record-release.mjs", "npm")?;
-    node("record-exchange.mjs", "endpoint.jsonl")
-}
-
 /// Returns the command that tests the installed package. Any added arguments select test files.
 pub(crate) fn node_tests() -> Command {
+    node_tests_in(&folder().join("tests"), "./summary.mjs")
+}
+
+/// Like [`node_tests`], for the tests in `folder` and with this reporter.
+pub(crate) fn node_tests_in(folder: &Path, reporter: &str) -> Command {
     let mut tests = command("node");
-    tests.current_dir(folder().join("tests")).args(["--expose-gc", "--test"]);
-    tests.arg("--test-reporter=./summary.mjs");
+    tests.current_dir(folder).args(["--expose-gc", "--test"]);
+    tests.arg(format!("--test-reporter={reporter}"));
     tests.env("TENURE_TARBALL", target().join(TARBALL)).env("TENURE_SITE", target().join(PAGE));
     tests.env("TENURE_TRACES", target().join(TRACES));
     tests

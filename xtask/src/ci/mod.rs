@@ -161,7 +161,9 @@ fn checks(seeds: u32) -> Queues {
         tests.env("TMPDIR", target().join("tmp"));
         Ok(tests)
     });
-    Queues { background, alone: vec![doc_tests.select(["--doc"])], ..Queues::default() }
+    // The released examples also need every binding, and those are built by then.
+    let alone = vec![doc_tests.select(["--doc"]), Job::xtask("released-docs")];
+    Queues { background, alone, ..Queues::default() }
 }
 
 fn remove_logs() {

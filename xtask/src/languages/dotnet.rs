@@ -35,9 +35,25 @@ const PREFER_SDK_8: &str = r#"{ "sdk": { "version": "8.0.100", "rollForward": "m
 const MISSING_AWAIT: &str =
     "class Slip { void Run(Tenure.DistributedLock job) { using (job.AcquireAsync()) { } } }";
 
+/// A program that refers to both packages in the folder `Packages`.
+const EXAMPLE_PROJECT: &str = r#"<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup>
+    <OutputType>Exe</OutputType>
+    <TargetFramework>net8.0</TargetFramework>
+    <Nullable>enable</Nullable>
+    <ImplicitUsings>enable</ImplicitUsings>
+    <UseAppHost>false</UseAppHost>
+    <NuGetAudit>false</NuGetAudit>
+  </PropertyGroup>
+  <ItemGroup>
+    <FrameworkReference Include="Microsoft.AspNetCore.App" />
+    <Reference Include="$(Packages)/Tenure.dll;$(Packages)/Tenure.Hosting.dll" />
+  </ItemGroup>
+</Project>"#;
+
 pub(crate) fn build(report: &mut Report) {
     report.step("dotnet: the C client and the command", || WORK_FOLDER.prepare());
-    report.step("dotnet: the build, with the analysers", || run(&mut of_the_solution("build")?));
+    report.step("dotnet: the build, with the analysers", build_solution);
 }
 
 pub(crate) fn tests(queues: &mut Queues) -> Result<()> {
@@ -112,11 +128,24 @@ pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Re
     })
 }
 
-/// Writes the listing of the public API into the folder of a release.
-pub(crate) fn record(release: &Path) -> Result<()> {
-    WORK_FOLDER.prepare()?;
-    run(&mut of_the_solution("build")?)?;
-    run(built("Tenure.Tests")?.arg("ReleasedApi").env("TENURE_RECORD", release))
+/// Builds the packages and their tests.
+pub(crate) fn build_solution() -> Result<()> {
+    run(&mut of_the_solution("build")?)
+}
+
+/// Compiles a program from `sources`, with the packages that [`build_solution`] has built.
+pub(crate) fn compile(sources: &[String]) -> Result<()> {
+    let project = tempfile::tempdir()?;
+    fs::write(project.path().join("Example.csproj"), EXAMPLE_PROJECT)?;
+    fs::copy(root().join(SOURCE).join("nuget.config"), project.path().join("nuget.config"))?;
+    for (index, source) in sources.iter().enumerate() {
+        fs::write(project.path().join(format!("Source{index}.cs")), source)?;
+    }
+
+    let packages = WORK_FOLDER.path("artifacts/bin/Tenure.Hosting/debug");
+    let mut build = dotnet()?;
+    build.current_dir(WORK_FOLDER.path("")).args(["build", "--disable-build-servers"]);
+    run(build.arg(project.path()).arg(format!("-p:Packages={}", packages.display())))
 }
 
 /// Writes both packages to `folder`. `runtimes` has `RID/native/LIBRARY` for each runtime

@@ -142,19 +142,28 @@ fn static_executable() -> Result<()> {
 fn new_module() -> Result<TempDir> {
     let outside = tempfile::tempdir()?;
     fs::write(outside.path().join("main.go"), newcomer::example(SOURCE, "go")?)?;
+    init_module(outside.path())?;
+    Ok(outside)
+}
+
+/// Builds what a program that imports the module needs.
+pub(crate) fn prepare() -> Result<()> {
+    WORK_FOLDER.prepare()
+}
+
+/// Makes `folder` a module that depends on the one in this checkout.
+pub(crate) fn init_module(folder: &Path) -> Result<()> {
     let module = module_path(root())?;
     let require = format!("-require={module}@v0.0.0");
     let replace = format!("-replace={module}={}", root().join(SOURCE).display());
     let edit = ["mod", "edit", &require, &replace];
     for args in [&["mod", "init", "nightly"][..], &edit] {
-        run(tool("go")?.args(args).current_dir(&outside))?;
+        run(tool("go")?.args(args).current_dir(folder))?;
     }
-    Ok(outside)
+    Ok(())
 }
 
-/// Writes the listing of the exported API into the folder of a release.
-pub(crate) fn record(release: &Path) -> Result<()> {
-    WORK_FOLDER.prepare()?;
-    let test = ["test", "-race", "-count=1", "-run=ReleasedAPI", "."];
-    run(tool("go")?.args(test).env("TENURE_RECORD", release))
+/// Type-checks and vets the package in `folder`.
+pub(crate) fn vet(folder: &Path) -> Result<()> {
+    run(tool("go")?.args(["vet", "-race"]).current_dir(folder))
 }

@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{BufRead as _, BufReader},
+    path::Path,
     process::{Command, Stdio},
     thread,
 };
@@ -16,8 +17,13 @@ use crate::{
 
 /// Returns the first code block in `language` of the README in `folder`.
 pub(crate) fn example(folder: &str, language: &str) -> Result<String> {
-    let readme = fs::read_to_string(root().join(folder).join("README.md"))?;
-    let (_, rest) = readme.split_once(&format!("```{language}\n")).context("no example")?;
+    first_block(&root().join(folder).join("README.md"), language)
+}
+
+/// Returns the first code block in `language` of the file `page`.
+pub(crate) fn first_block(page: &Path, language: &str) -> Result<String> {
+    let text = fs::read_to_string(page)?;
+    let (_, rest) = text.split_once(&format!("```{language}\n")).context("no example")?;
     Ok(rest.split("```").next().unwrap_or_default().to_owned())
 }
 

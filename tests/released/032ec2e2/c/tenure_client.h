@@ -1,2 +1,0 @@
-tenure_client_status tenure_client_last_obstacle(tenure_client_canceller canceller);
-tenure_client_status tenure_client_end_job(tenure_client_lease lease);

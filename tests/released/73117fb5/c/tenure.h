@@ -1,1 +1,0 @@
-tenure_result tenure_postgres_encode(const tenure_request *request, const char *lock, size_t lock_length, uint64_t timeout, tenure_statement *statement);
