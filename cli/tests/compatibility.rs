@@ -1,7 +1,7 @@
 //! Checks that the first release's command line, environment, exit codes and JSON still work.
 //!
-//! Add to these lists, but never remove from them. The events that need a server are checked in
-//! `tests/system/cli`.
+//! Remove an entry only with an upgrade step in the changelog. The events that need a server are
+//! checked in `tests/system/cli`.
 
 use std::fs;
 

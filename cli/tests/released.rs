@@ -1,6 +1,7 @@
-//! Checks that the flags and JSON fields of each release in `tests/released` still exist.
+//! Checks that the released flags and JSON fields in `tests/released/command` still exist.
 //!
-//! With `TENURE_RECORD=FOLDER`, the tests write this build's listings into that folder.
+//! Remove a line there only with an upgrade step in the changelog. With `TENURE_RECORD=1`, the tests
+//! add what this build has.
 #![expect(clippy::unwrap_used, reason = "these are tests")]
 
 use std::{collections::BTreeSet, env, fs, path::Path};
@@ -9,16 +10,18 @@ use serde_json::Value;
 
 use crate::support::{Home, stderr, stdout};
 
-/// Returns the lines of every release's `listing`, after recording `current` if that is asked for.
+/// Returns the lines of `listing`, after adding `current` to it if that is asked for.
 fn released(listing: &str, current: &BTreeSet<String>) -> BTreeSet<String> {
-    if let Some(folder) = env::var_os("TENURE_RECORD") {
-        let text: String = current.iter().map(|line| format!("{line}\n")).collect();
-        fs::write(Path::new(&folder).join(listing), text).unwrap();
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/command").join(listing);
+    let text = fs::read_to_string(&path).unwrap();
+    let mut lines: BTreeSet<_> = text.lines().map(String::from).collect();
+    assert!(!lines.is_empty(), "{listing} is empty");
+
+    if env::var_os("TENURE_RECORD").is_some() {
+        lines.extend(current.iter().cloned());
+        fs::write(path, lines.iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
     }
-    let releases = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released")).unwrap();
-    let texts = releases.flat_map(|release| fs::read_to_string(release?.path().join(listing)));
-    let lines: BTreeSet<_> = texts.collect::<String>().lines().map(String::from).collect();
-    assert!(!lines.is_empty(), "no release has {listing}");
     lines
 }
 
