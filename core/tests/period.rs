@@ -122,6 +122,15 @@ fn a_run_is_due_exactly_if_its_scheduled_time_is_not_before_the_record() {
     }
 }
 
+/// Release 026fe1e raised the record to the period's start before its job, which may have failed.
+#[test]
+fn a_stored_record_at_the_start_of_the_period_leaves_it_due() {
+    let start = 500_000 * HOUR;
+    for now in [start, start + HOUR - 1] {
+        assert_eq!(decide(hourly(), secs(now), start), (Run, start));
+    }
+}
+
 #[test]
 fn a_success_records_the_end_of_the_period_in_which_the_run_started() {
     // The run starts in the period from hour 1 to hour 2, and its check ends only at hour 5.

@@ -26,7 +26,7 @@ usage: sim [--seeds N] [--first N] [--survey | --expect-failure] [SETTINGS]
   --trace FILE       save every machine's inputs and outputs in postcard format
   --html FILE        save a timeline of the run
   --records          run the record dialect, on a store whose versions are hashes of the content
-  --periods          run a scheduled job on several machines, old clients among them
+  --periods          run a scheduled job on several machines
   --time-limits      run a time limit around a lease
   --drivers          run machines that are used again, with every legal order of calls
   --hand-over        run leases that are detached, and their tickets

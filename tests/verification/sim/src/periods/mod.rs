@@ -3,13 +3,11 @@
 //!
 //! The hosts share a *record*: a time before which all runs are done. A *period check* reads it
 //! before the job and raises it after a success, or before the job with `no_retry` or `at_least`.
-//! An *old client* is an earlier release of Tenure.
 //!
-//! Each start is a process with a real `Lease` and a real `PeriodCheck`, or the check of an old
-//! client. The record is a real `Fence`. Clocks are skewed, processes crash and pause, jobs fail or
-//! are told to stop, requests fail, and the schedule is edited on one machine after another.
+//! Each start is a process with a real `Lease` and a real `PeriodCheck`. The record is a real
+//! `Fence`. Clocks are skewed, processes crash and pause, jobs fail or are told to stop, requests
+//! fail, and the schedule is edited on one machine after another.
 
-mod check;
 mod network;
 mod oracle;
 mod seen;
@@ -23,7 +21,6 @@ use tenure_core::{
 };
 
 use self::{
-    check::{Check, OldCheck},
     network::Network,
     oracle::{Job, Oracle},
     timetable::Timetable,
@@ -80,7 +77,7 @@ enum SimEvent {
 struct Process {
     clock: Clock,
     lease: Lease,
-    check: Check,
+    check: PeriodCheck,
     job: JobProgress,
     /// Whether it has been granted the lock and has not released it, even if it has lost it since.
     busy: bool,
@@ -127,28 +124,24 @@ impl<'t> World<'t> {
         let before = Timetable::random(&mut world.random);
         let after = if world.random.coin() { before } else { Timetable::random(&mut world.random) };
         let skew = world.random.pick(&[0, 2, 2, 30, 300]) * SECONDS;
-        // The chance that a machine runs an old client: 0% or 40%.
-        let old_clients = world.random.pick(&[0, 400_000]);
 
         // Add two to four machines.
         for _ in 0..world.random.between(2, 4) {
             // The clock drifts by up to 400 ppm in either direction.
             let rate = world.random.between(0, 800) as i32 - 400;
             let clock = Clock::new(EPOCH + world.random.between(0, skew), rate);
-            let old = world.random.chance(old_clients);
-            world.add_machine(&clock, old, [before, after]);
+            world.add_machine(&clock, [before, after]);
         }
         world
     }
 
     /// Plans each start on one machine: at the boundaries of its periods, or at any time.
-    fn add_machine(&mut self, clock: &Clock, old: bool, [before, after]: [Timetable; 2]) {
+    fn add_machine(&mut self, clock: &Clock, [before, after]: [Timetable; 2]) {
         let edited = self.random.between(LENGTH / 3, LENGTH / 2);
         let punctual = self.random.coin();
         let mut at = 0;
         while at < LENGTH {
             let timetable = if at < edited { before } else { after };
-            let timetable = if old { timetable.without_explicit_periods() } else { timetable };
             let intended = match clock.read(at) {
                 now if punctual => timetable.period(now).1,
                 now => now + self.random.between(1, timetable.length),
@@ -156,14 +149,13 @@ impl<'t> World<'t> {
             at = clock.when(at, intended);
             let lateness = self.random.pick(&[0, SECONDS, SECONDS, timetable.length]);
             let start = at + self.random.between(0, lateness);
-            self.add_process(clock, old, timetable, intended, start);
+            self.add_process(clock, timetable, intended, start);
         }
     }
 
     fn add_process(
         &mut self,
         clock: &Clock,
-        old: bool,
         timetable: Timetable,
         intended: Micros,
         start: Micros,
@@ -171,13 +163,9 @@ impl<'t> World<'t> {
         let id = self.processes.len();
         let now = clock.read(start);
         let scheduled = timetable.scheduled(intended, now);
-        self.oracle.launched(old, timetable, scheduled);
-        let check = if old {
-            Check::Old(OldCheck::new(timetable, scheduled))
-        } else {
-            let check = PeriodCheck::new(timetable.schedule(scheduled), Duration::from_micros(now));
-            Check::New(check.unwrap_or_else(|error| unreachable!("{timetable:?}: {error}")))
-        };
+        self.oracle.launched(timetable, scheduled);
+        let check = PeriodCheck::new(timetable.schedule(scheduled), Duration::from_micros(now));
+        let check = check.unwrap_or_else(|error| unreachable!("{timetable:?}: {error}"));
         let pause = Duration::from_secs(1);
         let config = LeaseConfig::builder().ttl(Duration::from_micros(self.ttl));
         let config = config.poll_pause(pause, 3 * pause).build();
@@ -361,25 +349,25 @@ impl<'t> World<'t> {
                     self.oracle.tally.count_if(!holds, seen::RECORD_AFTER_LOSS);
                 }
                 self.oracle.answered(id, before, now);
-                check.handle(now, higher);
+                check.handle(Duration::from_micros(now), higher);
                 return self.proceed(id);
             }
             Err(failure) => failure,
         };
-        if let Some(pause) = check.retry(failure, now - *since, self.ttl) {
-            self.events.add(self.now + pause, (id, SimEvent::Send(*attempt)));
+        let elapsed = Duration::from_micros(now - *since);
+        if let Some(pause) = check.retry(failure, elapsed, Duration::from_micros(self.ttl)) {
+            self.events.add(self.now + pause.as_micros() as Micros, (id, SimEvent::Send(*attempt)));
             return Ok(());
         }
         self.oracle.gave_up(id, failure, now - *since, self.ttl);
         self.release(id)
     }
 
-    /// An old client records any job that exits with success, even one that was told to stop.
     fn job_exits(&mut self, id: usize, success: bool) -> Result<(), Violation> {
         self.oracle.job_ends(id, if success { Job::Succeeded } else { Job::Failed });
         let Process { check, job, .. } = &mut self.processes[id];
         job.handle(JobInput::Ended);
-        if success && (!job.was_told_to_stop() || matches!(check, Check::Old(_))) {
+        if success && !job.was_told_to_stop() {
             check.succeeded();
             return self.proceed(id);
         }

@@ -36,8 +36,6 @@ pub(super) enum Job {
 /// One start of the program on one machine. Times are those of that machine's clock.
 #[derive(Debug)]
 struct Run {
-    /// Whether the program is an old client.
-    old: bool,
     timetable: Timetable,
     scheduled: Micros,
     /// The start and the end of the period that contains `scheduled`.
@@ -73,10 +71,9 @@ impl<'t> Oracle<'t> {
     }
 
     /// Records a new run. Runs are numbered in the order of these calls.
-    pub(super) fn launched(&mut self, old: bool, timetable: Timetable, scheduled: Micros) {
+    pub(super) fn launched(&mut self, timetable: Timetable, scheduled: Micros) {
         let period = timetable.period(scheduled);
         self.runs.push(Run {
-            old,
             timetable,
             scheduled,
             period,
@@ -107,7 +104,7 @@ impl<'t> Oracle<'t> {
         let records =
             if run.timetable.records_first() { is_due } else { run.job == Job::Succeeded };
         let expected = if records { run.until.div_ceil(SECONDS) } else { READ_ONLY };
-        let right = run.old || self.outcomes_only || seconds == expected;
+        let right = self.outcomes_only || seconds == expected;
         require(right, "S42", || format!("sends {seconds} instead of {expected}: {run:?}"))
     }
 
@@ -145,10 +142,9 @@ impl<'t> Oracle<'t> {
     /// Records that a run has given up on the record. That allows a repeat only after the
     /// documented time, or after a permanent refusal.
     pub(super) fn gave_up(&mut self, run: usize, why: RecordFailure, after: Micros, ttl: Micros) {
-        let old = self.runs[run].old;
-        if why == RecordFailure::Permanent || (old && why == RecordFailure::Denied) {
+        if why == RecordFailure::Permanent {
             self.allow_repeat(run, seen::TWICE_REFUSED);
-        } else if after >= 30 * SECONDS && (old || after >= ttl) {
+        } else if after >= 30 * SECONDS && after >= ttl {
             self.allow_repeat(run, seen::TWICE_OUTAGE);
         }
     }
@@ -169,7 +165,7 @@ impl<'t> Oracle<'t> {
             require(!other.timetable.records_first(), "S40", repeats)?;
             require(other.job != Job::Succeeded || other.repeat_reason.is_some(), "S40", repeats)?;
             match (other.job, other.repeat_reason) {
-                _ if run.old || other.old || other.period != run.period => {}
+                _ if other.period != run.period => {}
                 (Job::Succeeded, Some(repeat_reason)) => self.tally.count(repeat_reason),
                 (Job::Failed, _) => self.tally.count(seen::RUN_AFTER_FAILURE),
                 (Job::Stopped, _) => self.tally.count(seen::RUN_AFTER_STOP),
@@ -178,13 +174,9 @@ impl<'t> Oracle<'t> {
         }
 
         let kind = run.timetable.kind;
-        let new_record = self.is_from_new_client(record);
-        self.tally.count_if(run.old && new_record, seen::RUN_OLD_AFTER_NEW);
-        if !run.old {
-            self.tally.count_if(kind == Kind::Weekdays, seen::RUN_EXPLICIT);
-            self.tally.count_if(run.period.0 < record, seen::RUN_INSIDE_RECORD);
-            self.tally.count_if(run.scheduled / SECONDS == record / SECONDS, seen::RUN_AT_RECORD);
-        }
+        self.tally.count_if(kind == Kind::Weekdays, seen::RUN_EXPLICIT);
+        self.tally.count_if(run.period.0 < record, seen::RUN_INSIDE_RECORD);
+        self.tally.count_if(run.scheduled / SECONDS == record / SECONDS, seen::RUN_AT_RECORD);
         self.runs[number].job = Job::Running;
         Ok(())
     }
@@ -205,10 +197,6 @@ impl<'t> Oracle<'t> {
     ) -> Result<(), Violation> {
         let run = &self.runs[run];
         let record = run.at_last;
-        if run.old {
-            self.tally.count_if(self.is_from_new_client(record), seen::OLD_SKIPS);
-            return Ok(());
-        }
         let what = || format!("{step:?} at {now}: {run:?}");
         require(run.scheduled < record, "S42", || format!("a due run is skipped: {}", what()))?;
         self.tally.count_if(run.at_first <= Some(run.scheduled), seen::CLAIM_REJECTED);
@@ -257,22 +245,12 @@ impl<'t> Oracle<'t> {
                 Kind::AtLeast if writer.until.next_multiple_of(SECONDS) == end => {
                     Some(seen::QUIET_AT_LEAST)
                 }
-                _ if writer.old && writer.period.0 / SECONDS == end / SECONDS => {
-                    Some(seen::QUIET_OLD_BEGAN)
-                }
                 _ if writer.period.1 != end => None,
                 _ if same && writer.timetable.no_retry => Some(seen::QUIET_NO_RETRY),
-                _ if same && succeeded && writer.old => Some(seen::QUIET_OLD_SUCCEEDED),
                 _ if same && succeeded => Some(seen::QUIET_SUCCEEDED),
                 _ if succeeded || writer.timetable.no_retry => Some(seen::QUIET_SAME_END),
-                _ if writer.old && writer.job == Job::Stopped => Some(seen::QUIET_OLD_STOPPED),
                 _ => None,
             }
         })
-    }
-
-    fn is_from_new_client(&self, record: Micros) -> bool {
-        let first = self.writers.get(&record).and_then(|writers| writers.first());
-        record > SECONDS && first.is_some_and(|run| !self.runs[*run].old)
     }
 }

@@ -47,11 +47,6 @@ impl Timetable {
         }
     }
 
-    /// Returns the nearest schedule that an old client has.
-    pub(super) fn without_explicit_periods(self) -> Self {
-        if self.kind == Kind::Weekdays { Self { kind: Kind::Every, ..self } } else { self }
-    }
-
     /// Returns whether a run is recorded before its job starts.
     pub(super) fn records_first(self) -> bool {
         self.no_retry || self.kind == Kind::AtLeast
