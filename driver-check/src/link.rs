@@ -5,17 +5,13 @@
 
 use std::collections::VecDeque;
 
-use tenure_dialects::redis::{resp, settings::QUERIES};
+use tenure_dialects::redis::resp;
 use tenure_proxy::Tap;
 
 use crate::{
     event::{Event, Millis, Request},
     protocol::{self, Command},
 };
-
-/// How long [`Link::probe`] waits before it delivers a reply. A client that pipelines its
-/// self-check sends its next query within this time, without having received a reply.
-const PIPELINE_GAP: Millis = 30;
 
 pub(crate) struct Link {
     pub(crate) number: usize,
@@ -25,11 +21,8 @@ pub(crate) struct Link {
     unanswered: VecDeque<Command>,
     /// Whether a reply has been withheld. All later ones then are too.
     is_behind: bool,
-    /// When to deliver one of the withheld replies.
-    next_delivery: Option<Millis>,
-    /// How many queries of a self-check in a row the program sent only after it had received the
-    /// reply to another command.
-    prompted: usize,
+    /// Whether one of the withheld replies is to be delivered.
+    is_one_due: bool,
 }
 
 impl Link {
@@ -41,8 +34,7 @@ impl Link {
             from_server: Vec::new(),
             unanswered: VecDeque::new(),
             is_behind: false,
-            next_delivery: None,
-            prompted: 0,
+            is_one_due: false,
         }
     }
 
@@ -56,7 +48,7 @@ impl Link {
 
     /// Lets the next poll deliver one withheld reply.
     pub(crate) const fn deliver_one(&mut self) {
-        self.next_delivery = Some(0);
+        self.is_one_due = true;
     }
 
     /// Handles new traffic, and returns whether the connection is still open. With `withhold`, the
@@ -73,16 +65,16 @@ impl Link {
         }
 
         while let Some(command) = Command::take(&mut self.from_client, now) {
-            self.observe(&command, now, events);
+            self.observe(&command, events);
             self.unanswered.push_back(command);
         }
-        self.deliver(now, withhold, events);
+        self.deliver(withhold, events);
         !self.tap.from_server.is_closed()
     }
 
     /// Reports a command's requests, and any sign that the program treats this connection as new
     /// although replies on it are outstanding.
-    fn observe(&mut self, command: &Command, now: Millis, events: &mut Vec<Event>) {
+    fn observe(&self, command: &Command, events: &mut Vec<Event>) {
         let connection = self.number;
         for request in command.requests() {
             events.push(Event::Sent { connection, request: request.clone() });
@@ -91,9 +83,6 @@ impl Link {
             return;
         }
 
-        if let Command::SelfCheck(index) = command {
-            events.extend(self.probe(*index, now));
-        }
         // A lock tells its driver to close the connection with the action CLOSE. If the driver
         // ignores that, the lock's new handshake arrives on the old socket.
         if *command == Command::Hello && self.unanswered.contains(&Command::Select) {
@@ -101,22 +90,8 @@ impl Link {
         }
     }
 
-    /// Detects an ignored CLOSE in a program that uses Tenure 0.1.2, whose self-check sends one
-    /// query at a time. `index` is the position of the query that has just arrived.
-    ///
-    /// Each query is answered with one older, withheld reply. A client that counts its replies
-    /// keeps waiting, but one that treats the connection as new sends its next query.
-    fn probe(&mut self, index: usize, now: Millis) -> Option<Event> {
-        let is_prompted = index == self.prompted + 1
-            && self.next_delivery.is_none()
-            && self.unanswered.back() == Some(&Command::SelfCheck(self.prompted));
-        self.prompted = if is_prompted { index } else { 0 };
-        self.next_delivery = Some(now + PIPELINE_GAP);
-        (self.prompted + 1 == QUERIES.len()).then_some(Event::Desynchronised(self.number))
-    }
-
     /// Forwards the server's messages to the program, up to the first reply that is withheld.
-    fn deliver(&mut self, now: Millis, withhold: bool, events: &mut Vec<Event>) {
+    fn deliver(&mut self, withhold: bool, events: &mut Vec<Event>) {
         while let Ok(Some((value, length))) = resp::decode(&self.from_server) {
             let mut message = self.from_server[..length].to_vec();
             if let Some(command) = self.unanswered.front().filter(|it| it.is_answered_by(value)) {
@@ -125,11 +100,10 @@ impl Link {
                     self.is_behind = true;
                 }
                 if self.is_behind {
-                    let is_due = self.next_delivery.is_some_and(|at| at <= now);
-                    if !is_due {
+                    if !self.is_one_due {
                         return;
                     }
-                    self.next_delivery = None;
+                    self.is_one_due = false;
                 }
 
                 for (index, request) in requests.iter().enumerate() {

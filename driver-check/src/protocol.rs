@@ -3,7 +3,6 @@
 use tenure_dialects::redis::{
     Answer, batch, is_reserved,
     resp::{self, Value},
-    settings::QUERIES,
 };
 
 use crate::event::{Millis, Request, Verb, escaped};
@@ -13,8 +12,6 @@ use crate::event::{Millis, Request, Verb, escaped};
 pub(crate) enum Command {
     /// One request for a lock, or a batch of them.
     Script(Vec<Request>),
-    /// The query of the self-check with this index.
-    SelfCheck(usize),
     Select,
     Hello,
     Subscription,
@@ -47,11 +44,6 @@ impl Command {
             _ => {}
         }
 
-        let is_sent = |args: &[&str]| args.iter().map(|it| it.as_bytes()).eq(words.iter().copied());
-        if let Some(index) = QUERIES.iter().position(|query| is_sent(query.args())) {
-            return Some(Self::SelfCheck(index));
-        }
-
         let [_eval, _script, key_count, rest @ ..] = words else { return None };
         let (keys, args) = rest.split_at_checked(escaped(key_count).parse().ok()?)?;
         script_requests(keys, args, seen).map(Self::Script)
@@ -60,9 +52,7 @@ impl Command {
     pub(crate) fn requests(&self) -> &[Request] {
         match self {
             Self::Script(requests) => requests,
-            Self::SelfCheck(_) | Self::Select | Self::Hello | Self::Subscription | Self::Other => {
-                &[]
-            }
+            Self::Select | Self::Hello | Self::Subscription | Self::Other => &[],
         }
     }
 
@@ -156,7 +146,7 @@ mod tests {
             input.push(byte);
             commands.extend(Command::take(&mut input, 0));
         }
-        let [Command::SelfCheck(0), batch] = &*commands else { panic!("{commands:?}") };
+        let [Command::Other, batch] = &*commands else { panic!("{commands:?}") };
         let second = &batch.requests()[1];
         assert_eq!((&*second.name, &*second.nonce, second.ttl), ("b", &*two, Some(20)));
         assert_eq!([0, 1].map(|at| reply(Value::Text(b"gk"), at)), ["not renewed", "renewed"]);
