@@ -2,7 +2,7 @@
 
 use tenure_dialects::{
     sql::ErrorCode,
-    sqlserver::{Facts, clustering, error, facts, mirroring},
+    sqlserver::{Facts, error, facts, mirroring},
 };
 use tenure_store::{
     ConnectError, ErrorKind, Failover, Fairness, Fencing, Finding, Guarantees, StoreError, Tenancy,
@@ -29,7 +29,7 @@ pub(crate) async fn self_check(
         return Ok(guarantees);
     }
 
-    if run(channel, clustering()).await.map_err(ConnectError::Unreachable)? {
+    if facts.clustered {
         add_cluster(&mut guarantees, &facts, tenancy);
     }
 
@@ -155,6 +155,7 @@ mod tests {
         writable: true,
         delayed: false,
         replicated: false,
+        clustered: false,
         temporary: false,
         leases: true,
         counters: true,

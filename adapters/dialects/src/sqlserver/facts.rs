@@ -18,6 +18,8 @@ pub struct Facts {
     pub delayed: bool,
     /// Whether the database is in an availability group.
     pub replicated: bool,
+    /// Whether the server is a failover cluster instance.
+    pub clustered: bool,
     /// Whether the database is `tempdb`, which a restart empties.
     pub temporary: bool,
     /// Whether the lease table exists and this user has a permission on it.
@@ -70,37 +72,6 @@ impl<'a> Conversation<'a> for Mirroring {
     }
 }
 
-/// Starts to ask whether the server is a failover cluster instance. Every user may read that.
-#[doc(hidden)]
-#[must_use]
-pub fn clustering() -> (Clustering, Step<'static, bool>) {
-    (Clustering, Step::Send(Statement::new(CLUSTERING, [])))
-}
-
-/// The statement of [`clustering`]. It is not a part of [`FACTS`], whose columns are released.
-#[doc(hidden)]
-pub const CLUSTERING: &str = include_str!("clustering.sql");
-
-/// A [`clustering`] query in progress.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub struct Clustering;
-
-impl<'a> Conversation<'a> for Clustering {
-    type Reply = bool;
-
-    fn next(&mut self, answer: Answer<'_>) -> Step<'a, bool> {
-        Step::Done(match answer {
-            Answer::Error(code) => Err(DialectError::Answered(read(code))),
-            Answer::Row([cell]) => {
-                cell.integer().map(|flag| flag != 0).ok_or(DialectError::Garbled)
-            }
-            Answer::Row(_) | Answer::Done { .. } => Err(DialectError::Garbled),
-        })
-    }
-}
-
 /// A query for [`Facts`] in progress.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -120,7 +91,8 @@ impl<'a> Conversation<'a> for FactsQuery {
 
 impl Facts {
     fn read(cells: &[Cell<'_>]) -> Option<Self> {
-        let [version, cloud, writable, delayed, replicated, temporary, leases, counters] = cells
+        let [version, cloud, writable, delayed, replicated, clustered, temporary, leases, counters] =
+            cells
         else {
             return None;
         };
@@ -135,6 +107,7 @@ impl Facts {
             writable: flag(writable)?,
             delayed: flag(delayed)?,
             replicated: flag(replicated)?,
+            clustered: flag(clustered)?,
             temporary: flag(temporary)?,
             leases: flag(leases)?,
             counters: flag(counters)?,

@@ -49,17 +49,11 @@ pub mod lease;
 mod lock_name;
 pub mod prune;
 
-#[doc(hidden)]
-pub use facts::{CLUSTERING, Clustering, clustering};
 pub use facts::{FACTS, Facts, FactsQuery, MIRRORING, Mirroring, facts, mirroring};
 pub use layout::{SCHEMA, SCHEMA_END, SESSION, STALE, TICK};
 pub use lock_name::AppLock;
 
 use crate::sql::{ErrorCode, ErrorReply};
-
-// Released names.
-#[doc(hidden)]
-pub use self::FactsQuery as Asked;
 
 /// Classifies an error from the server, including one from the login.
 #[must_use]

@@ -14,7 +14,7 @@ use std::{
 use tenure_core::{ReadNote, ReadToken, SharedFence, Token};
 use tenure_dialects::{
     sql::{AdminStatements, Key, Statement, Step},
-    sqlserver::{CLUSTERING, FACTS, MIRRORING, admin, applock, fence, leader, lease, prune},
+    sqlserver::{FACTS, MIRRORING, admin, applock, fence, leader, lease, prune},
 };
 use tenure_store::{Clock as _, SystemClock};
 
@@ -231,7 +231,8 @@ impl Session {
             // A writable SQL Server 2022 (version 16) with safe settings. The last two columns say
             // whether the lease and counter tables exist.
             let initialised = i64::from(state.initialised);
-            return row([16, 0, 1, 0, 0, 0, initialised, initialised]);
+            let clustered = i64::from(state.is_clustered);
+            return row([16, 0, 1, 0, 0, clustered, 0, initialised, initialised]);
         }
 
         let [acquire, renew, release, inspect] = lease::STATEMENTS;
@@ -286,7 +287,6 @@ impl Session {
                 state.record_name(key, bytes);
                 Ok(vec![state.lock(self.number, name, key, nonce)])
             }
-            [] if text == CLUSTERING => one(state.is_clustered.into()),
             [] if text == MIRRORING => match state.mirroring {
                 Mirroring::Off => one(0),
                 Mirroring::On => one(1),
