@@ -75,10 +75,12 @@ fn http(settings: &mut tenure_settings, status: u32, headers: &str, body: &str) 
     unsafe { tenure_settings_read_http(settings, &raw const answer) }
 }
 
-/// Passes these result rows to the check, and then the end of the result.
+/// Passes these result rows to the check, and then the end of the result. `NULL` is no text.
 fn rows(settings: &mut tenure_settings, rows: &[&[&str]]) {
+    use tenure_value_kind::{TENURE_VALUE_NULL, TENURE_VALUE_TEXT};
+
     let cell = |text: &&str| tenure_value {
-        kind: tenure_value_kind::TENURE_VALUE_TEXT as u32,
+        kind: if *text == "NULL" { TENURE_VALUE_NULL } else { TENURE_VALUE_TEXT } as u32,
         integer: 0,
         bytes: text.as_ptr().cast(),
         length: text.len(),
@@ -132,8 +134,8 @@ fn hidden_settings_are_a_warning() {
 fn postgres_standby_is_refused() {
     let verdict = |standby, backend| {
         // The columns of the dialect's `settings.sql`. All but the first describe a safe server.
-        let row =
-            [standby, "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
+        let others = "180001,t,t,on,f,0,read committed,f,f,1,t,f,f,NULL,NULL".split(',');
+        let row: Vec<_> = [standby].into_iter().chain(others).collect();
         check(TENURE_STORE_POSTGRES, |settings, query| match query {
             "SELECT pg_backend_pid()" => rows(settings, &[&[backend]]),
             _ => rows(settings, &[&row]),
@@ -151,7 +153,8 @@ fn postgres_standby_is_refused() {
 fn synchronous_standbys_need_a_program_that_sees_notices() {
     let is_warned = |declares: bool| {
         // The sixth and seventh columns say that the server has one synchronous standby.
-        let row = ["f", "180001", "t", "t", "on", "t", "1", "read committed", "f", "f", "1", "t"];
+        let row: Vec<_> =
+            "f,180001,t,t,on,t,1,read committed,f,f,1,t,f,f,NULL,NULL".split(',').collect();
         let (_, text) = check(TENURE_STORE_POSTGRES, |settings, query| {
             assert_eq!(unsafe { tenure_settings_sees_notices(settings) }, TENURE_INCOMPLETE);
             if query != "SELECT pg_backend_pid()" {

@@ -240,6 +240,10 @@ mod tests {
             flag(facts.hides_crashes),
             Cell::Integer(1),
             flag(true),
+            flag(false),
+            flag(false),
+            Cell::Null,
+            Cell::Null,
         ];
         super::assess(Settings::read(&row).sees_notices(true), &[], pooled, tenancy)
     }

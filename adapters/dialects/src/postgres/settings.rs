@@ -7,18 +7,17 @@
 //! use tenure_dialects::postgres::settings::{SettingsIssue, Settings};
 //! use tenure_dialects::sql::Cell;
 //!
-//! let row = ["f", "180001", "f", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
-//! let settings = Settings::read(&row.map(|text| Cell::Text(text.as_bytes())));
+//! let texts = "f,180001,f,t,on,f,0,read committed,f,f,1,t,f,f".split(',');
+//! let mut row: Vec<_> = texts.map(|text| Cell::Text(text.as_bytes())).collect();
+//! row.extend([Cell::Null, Cell::Null]);
+//!
+//! let settings = Settings::read(&row);
 //! assert!(settings.pinned(true).concerns().eq([SettingsIssue::FsyncOff]));
 //! assert!(settings.advisory(true).concerns().any(SettingsIssue::is_unsafe));
 //! ```
 
 use crate::compact::compact;
 use crate::sql::Cell;
-
-// Released names.
-#[doc(hidden)]
-pub use self::SettingsIssue as Concern;
 
 /// Returns one row for [`Settings::read`]. It has no parameters and needs no privileges.
 pub const QUERY: &str = compact!(include_str!("settings.sql"));
@@ -177,7 +176,7 @@ impl Server {
         let mut cells = row.iter().copied();
         let mut next = || cells.next();
         let flag = |cell: Option<Cell<'_>>| Some(cell?.integer()? != 0);
-        let has_text = |column: usize| row.get(column).is_some_and(|cell| cell.text().is_some());
+        let has_text = |column: usize| Some(row.get(column)?.text().is_some());
 
         let standby = flag(next())?;
         // `server_version_num` is the major version times 10,000, plus the minor version.
@@ -199,11 +198,10 @@ impl Server {
             intact_logged: flag(next())?,
             counters: next()?.integer()?,
             own_counter: flag(next())?,
-            // The query of an earlier release ends before these columns.
-            waits_for_absent_standby: flag(next()) == Some(true) && commit != b"local",
-            replicates_statements: flag(next()) == Some(true),
-            anon_can_write: has_text(ANON_REMEDY),
-            authenticated_can_write: has_text(AUTHENTICATED_REMEDY),
+            waits_for_absent_standby: flag(next())? && commit != b"local",
+            replicates_statements: flag(next())?,
+            anon_can_write: has_text(ANON_REMEDY)?,
+            authenticated_can_write: has_text(AUTHENTICATED_REMEDY)?,
         })
     }
 }
@@ -389,14 +387,19 @@ mod tests {
 
     use super::*;
 
-    /// A good server, except for the given columns.
-    fn server(changes: &[(usize, &'static str)]) -> Settings {
-        let mut row =
-            ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
+    /// The row of a good server, except for the given columns.
+    fn row(changes: &[(usize, &'static str)]) -> Vec<Cell<'static>> {
+        let good = "f,180001,t,t,on,f,0,read committed,f,f,1,t,f,f".split(',');
+        let mut row: Vec<_> = good.map(|text| Cell::Text(text.as_bytes())).collect();
+        row.extend([Cell::Null, Cell::Null]);
         for &(column, text) in changes {
-            row[column] = text;
+            row[column] = Cell::Text(text.as_bytes());
         }
-        Settings::read(&row.map(|text| Cell::Text(text.as_bytes()))).pinned(true).sees_notices(true)
+        row
+    }
+
+    fn server(changes: &[(usize, &'static str)]) -> Settings {
+        Settings::read(&row(changes)).pinned(true).sees_notices(true)
     }
 
     fn concerns(settings: Settings) -> Vec<(SettingsIssue, bool)> {
@@ -471,25 +474,29 @@ mod tests {
 
     #[test]
     fn a_role_that_can_write_is_a_warning_with_its_statement_if_that_is_printable() {
-        let good = ["f", "180001", "t", "t", "on", "f", "0", "read committed", "f", "f", "1", "t"];
         for (column, issue) in [
             (ANON_REMEDY, SettingsIssue::WritableByAnon),
             (AUTHENTICATED_REMEDY, SettingsIssue::WritableByAuthenticated),
         ] {
             for (remedy, shown) in [("REVOKE", Some("REVOKE")), ("", None), ("a\nb", None)] {
-                let mut row = Vec::from(good.map(|text| Cell::Text(text.as_bytes())));
-                row.resize(AUTHENTICATED_REMEDY + 1, Cell::Null);
-                row[column] = Cell::Text(remedy.as_bytes());
-
+                let row = row(&[(column, remedy)]);
                 assert_eq!(concerns(Settings::read(&row).pinned(true)), [(issue, false)]);
                 assert_eq!(issue.statement(&row), shown);
             }
         }
     }
 
+    #[test]
+    fn every_column_is_required() {
+        let good = row(&[]);
+        for length in 0..good.len() {
+            assert_eq!(Settings::read(&good[..length]), Settings::default(), "{length} columns");
+        }
+    }
+
     proptest! {
         #[test]
-        fn a_short_row_is_unknown(cells in proptest::collection::vec(crate::sql::any_cell(), 0..12)) {
+        fn a_short_row_is_unknown(cells in proptest::collection::vec(crate::sql::any_cell(), 0..16)) {
             prop_assert_eq!(Settings::read(&cells), Settings::default());
             prop_assert!(!Settings::read(&cells).is_durable());
         }
