@@ -102,7 +102,7 @@ impl Default for tenure_config {
         let config = LeaseConfig::default();
         let (floor, ceiling) = config.poll_pause();
         Self {
-            term: micros(config.term()),
+            term: micros(config.ttl()),
             grace: TENURE_NEVER,
             attempt_timeout: TENURE_NEVER,
             poll_floor: micros(floor),
@@ -122,7 +122,7 @@ impl TryFrom<tenure_config> for LeaseConfig {
     fn try_from(config: tenure_config) -> Result<Self, tenure_result> {
         let span = Duration::from_micros;
         let mut builder = Self::builder()
-            .term(span(config.term))
+            .ttl(span(config.term))
             .poll_pause(span(config.poll_floor), span(config.poll_ceiling))
             .quantum(span(config.quantum))
             .margin(span(config.margin))

@@ -118,7 +118,7 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
             options = options.clock_tokens();
         }
 
-        let mut config = LeaseConfig::builder().term(Duration::from_micros(ttl));
+        let mut config = LeaseConfig::builder().ttl(Duration::from_micros(ttl));
         if let Some(grace) = unless_never(grace) {
             config = config.grace(Duration::from_micros(grace));
         }

@@ -54,7 +54,7 @@ impl EventQueue {
     fn subscribe(&self) {
         if CURRENT.swap(ptr::from_ref(self.0).cast_mut(), Ordering::AcqRel).is_null() {
             // Nothing else in this library sets a subscriber.
-            events::forward_by_target(is_wanted, enqueue);
+            events::forward(is_wanted, enqueue);
         }
     }
 

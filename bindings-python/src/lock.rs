@@ -44,7 +44,7 @@ impl Lock {
             // `Error::about` adds the outer quotes.
             name: names.join("', '"),
             members: locks.iter().map(|lock| lock.name().clone()).collect(),
-            ttl: config.map_or(0.0, |config| config.term().as_secs_f64()),
+            ttl: config.map_or(0.0, |config| config.ttl().as_secs_f64()),
             attempt_timeout: config.map_or(0.0, |config| config.attempt_timeout().as_secs_f64()),
             records_success: false,
             target,

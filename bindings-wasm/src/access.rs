@@ -46,7 +46,7 @@ pub fn waiter_timing(config: &JsValue, entry: &JsValue) -> Result<JsValue, JsVal
         WaiterEntry::Slot => config.for_slot_wait(Micros::ZERO),
     });
     let timing = config.map(|it| WaiterTiming {
-        term: it.term(),
+        term: it.ttl(),
         grace: it.grace(),
         attempt_timeout: it.attempt_timeout(),
     });

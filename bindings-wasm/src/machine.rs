@@ -138,7 +138,7 @@ impl RawMachine {
 
     /// Returns the TTL.
     pub fn term(&self) -> JsValue {
-        self.config.term().to_js()
+        self.config.ttl().to_js()
     }
 
     /// Returns the grace period.

@@ -87,7 +87,7 @@ impl RawPeriod {
     /// Takes a `FailedRaise`. Returns the pause before the retry in microseconds, or `undefined`.
     pub fn retry(&self, failed: &JsValue) -> Result<JsValue, JsValue> {
         let FailedRaise { failure, elapsed, ttl } = FailedRaise::from_js(failed)?;
-        let ttl = ttl.map_or_else(|| LeaseConfig::default().term(), |ttl| ttl.0);
+        let ttl = ttl.map_or_else(|| LeaseConfig::default().ttl(), |ttl| ttl.0);
         Ok(self.check.retry(failure, elapsed.0, ttl).to_js())
     }
 }

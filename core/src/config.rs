@@ -111,12 +111,6 @@ impl LeaseConfig {
     /// The longest TTL, 365 days.
     pub const MAX_TTL: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-    #[doc(hidden)]
-    pub const MIN_TERM: Duration = Self::MIN_TTL;
-
-    #[doc(hidden)]
-    pub const MAX_TERM: Duration = Self::MAX_TTL;
-
     /// Returns a builder with the default settings, including a TTL of 30 s.
     pub const fn builder() -> LeaseConfigBuilder {
         LeaseConfigBuilder {
@@ -137,12 +131,6 @@ impl LeaseConfig {
     #[must_use]
     pub const fn ttl(&self) -> Duration {
         self.term.get()
-    }
-
-    /// Another name for [`ttl`](Self::ttl).
-    #[must_use]
-    pub const fn term(&self) -> Duration {
-        self.ttl()
     }
 
     /// Returns the grace period: how long before the deadline the machine reports `Stopping`.
@@ -313,13 +301,8 @@ impl LeaseConfigBuilder {
     /// A session lock has no TTL. For it, a third of this value is the interval between checks of
     /// the session.
     #[doc(alias("lease_duration"))]
-    pub const fn ttl(self, ttl: Duration) -> Self {
-        self.term(ttl)
-    }
-
-    /// Another name for [`ttl`](Self::ttl).
-    pub const fn term(mut self, term: Duration) -> Self {
-        self.term = term;
+    pub const fn ttl(mut self, ttl: Duration) -> Self {
+        self.term = ttl;
         self
     }
 

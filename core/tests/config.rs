@@ -22,7 +22,7 @@ fn defaults() {
 #[test]
 fn ttl_and_term_are_one_setting() {
     let builder = LeaseConfig::builder();
-    assert_eq!(builder.term(ms(1_000)).ttl(ms(7_000)), builder.term(ms(7_000)));
+    assert_eq!(builder.ttl(ms(1_000)).ttl(ms(7_000)), builder.ttl(ms(7_000)));
 }
 
 #[test]

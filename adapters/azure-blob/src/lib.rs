@@ -11,7 +11,3 @@ mod store;
 pub use init::init;
 pub use store::AzureBlobStore;
 pub use tenure_azure::{Identity, TokenFuture};
-
-// Released names.
-#[doc(hidden)]
-pub use self::TokenFuture as Telling;

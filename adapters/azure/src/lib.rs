@@ -14,7 +14,3 @@ pub use identity::{Identity, TokenFuture};
 pub use key::{Key, date, dated};
 pub use link::Link;
 pub use tenure_support::{Attempt, Attempts, http::Response as Answer};
-
-// Released names.
-#[doc(hidden)]
-pub use self::TokenFuture as Telling;

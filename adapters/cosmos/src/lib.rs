@@ -13,7 +13,3 @@ pub use init::init;
 pub use serde_json;
 pub use store::RecordStore;
 pub use tenure_azure::{Identity, TokenFuture};
-
-// Released names.
-#[doc(hidden)]
-pub use self::TokenFuture as Telling;

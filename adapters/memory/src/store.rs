@@ -193,11 +193,6 @@ impl MemoryStoreBuilder {
         self
     }
 
-    #[doc(hidden)]
-    pub const fn max_term(self, ttl: Duration) -> Self {
-        self.max_ttl(ttl)
-    }
-
     /// Removes the shared mode, as in a store that has only exclusive locks.
     pub const fn exclusive_only(mut self) -> Self {
         self.rules.has_readers = false;

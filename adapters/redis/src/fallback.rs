@@ -87,7 +87,7 @@ impl Fallbacks {
         let (source, rest) = match args.as_slice() {
             [b"EVAL", source, rest @ ..] => (Some(*source), rest),
             [b"EVALSHA", sha1, rest @ ..] => {
-                let script = Script::every().find(|script| script.sha1.as_bytes() == *sha1);
+                let script = Script::ALL.into_iter().find(|script| script.sha1.as_bytes() == *sha1);
                 (script.map(|script| script.source.as_bytes()), rest)
             }
             _ => (None, &[][..]),

@@ -203,10 +203,4 @@ impl Profile {
     pub const fn with_ttl_range(self, shortest: Duration, longest: Duration) -> Self {
         Self { terms: (shortest, longest), ..self }
     }
-
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn with_terms(self, shortest: Duration, longest: Duration) -> Self {
-        self.with_ttl_range(shortest, longest)
-    }
 }

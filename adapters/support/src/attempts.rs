@@ -59,15 +59,6 @@ impl Attempt<'_> {
             _ => Ok(()),
         }
     }
-
-    /// The former name of [`ensure_active`](Self::ensure_active).
-    ///
-    /// # Errors
-    ///
-    /// The acquire was cancelled.
-    pub fn goes_on(&self) -> Result<(), StoreError> {
-        self.ensure_active()
-    }
 }
 
 impl Drop for Attempt<'_> {

@@ -27,27 +27,18 @@ pub struct Record {
     pub fields: Vec<(&'static str, String)>,
 }
 
-/// Passes the events whose level is `wanted` to `sink`, which must not block. This sets the global
-/// subscriber, and does nothing if there is one.
-pub fn forward(wanted: fn(Level) -> bool, sink: fn(Record)) {
-    forward_by_target(move |level, _| wanted(level), sink);
-}
-
-/// Like [`forward`], but `wanted` also gets the event's target.
-#[doc(hidden)]
-pub fn forward_by_target(
-    wanted: impl Fn(Level, &str) -> bool + Send + Sync + 'static,
-    sink: fn(Record),
-) {
+/// Passes the events whose level and target are `wanted` to `sink`, which must not block. This sets
+/// the global subscriber, and does nothing if there is one.
+pub fn forward(wanted: fn(Level, &str) -> bool, sink: fn(Record)) {
     drop(tracing::subscriber::set_global_default(Forward { wanted, sink }));
 }
 
-struct Forward<W> {
-    wanted: W,
+struct Forward {
+    wanted: fn(Level, &str) -> bool,
     sink: fn(Record),
 }
 
-impl<W: Fn(Level, &str) -> bool + 'static> Subscriber for Forward<W> {
+impl Subscriber for Forward {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if is_ours(metadata) { Interest::sometimes() } else { Interest::never() }
     }

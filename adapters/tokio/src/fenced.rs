@@ -84,7 +84,7 @@ impl FencedLease for Guard {
     }
 
     fn ttl(&self) -> Duration {
-        self.view().context().config.term()
+        self.view().context().config.ttl()
     }
 
     fn queue(&self) -> FencedQueue {

@@ -289,13 +289,8 @@ impl LockBuilder {
         let (shortest, longest) = self.store.profile().terms;
         let valid = LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL;
         let granted = if valid.contains(&ttl) { ttl.clamp(shortest, longest) } else { ttl };
-        self.config = self.config.term(granted);
+        self.config = self.config.ttl(granted);
         self
-    }
-
-    /// An alias of [`ttl`](Self::ttl). `term` is the name that [`LeaseConfig`] has for the TTL.
-    pub fn term(self, term: Duration) -> Self {
-        self.ttl(term)
     }
 
     /// Sets the grace period: how long before the deadline [`Guard::stopping`] resolves.

@@ -98,7 +98,7 @@ mod tests {
         let connect = |scope| connect_with(move || async move { Ok(Evicting::new(scope)) });
         // This warning is logged before there is a subscriber, so it must be repeated later.
         connect("first").await.unwrap();
-        events::forward(|level| level == Level::WARN, keep);
+        events::forward(|level, _| level == Level::WARN, keep);
 
         for scope in ["first", "second", "first"] {
             connect(scope).await.unwrap();

@@ -127,7 +127,7 @@ struct PausedClock(tokio::time::Instant);
 impl World {
     fn new() -> Self {
         let wanted = |_, target: &str| ["tenure::request", "tenure::long_wait"].contains(&target);
-        events::forward_by_target(wanted, |record| RECORDS.lock().unwrap().push(record));
+        events::forward(wanted, |record| RECORDS.lock().unwrap().push(record));
         let clock = PausedClock(tokio::time::Instant::now());
         Self { store: MemoryStore::builder().clock(clock).build(), clock }
     }

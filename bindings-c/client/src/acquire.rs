@@ -204,7 +204,7 @@ impl Attempt {
         }
         self.grace = lock.config().grace();
         self.attempt_timeout = lock.config().attempt_timeout();
-        self.ttl = lock.config().term();
+        self.ttl = lock.config().ttl();
         Ok(lock)
     }
 

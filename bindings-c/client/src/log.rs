@@ -108,7 +108,7 @@ pub unsafe extern "C" fn tenure_client_set_logger(
             WANTED.store(if new.is_some() { level } else { 0 }, Relaxed);
             mem::replace(&mut *slot, new)
         };
-        events::forward(|level| number(level) <= WANTED.load(Relaxed), enqueue);
+        events::forward(|level, _| number(level) <= WANTED.load(Relaxed), enqueue);
         if let Some(previous) = previous {
             previous.stop();
         }

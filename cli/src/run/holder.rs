@@ -405,7 +405,7 @@ impl<'a> Holder<'a> {
         let limit =
             if is_quorum { Duration::from_secs(1) } else { lock.config().attempt_timeout() };
         let limit = self.request.lease.timeouts.attempt_timeout.unwrap_or(limit);
-        let ttl = lock.config().term();
+        let ttl = lock.config().ttl();
         let may_stay_taken = lock.config().worst_case().is_some() && !is_quorum;
         let should_retry = self.retries_clean_up && !is_quorum;
         let refusal = last_failure.borrow().clone();

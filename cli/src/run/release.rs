@@ -60,7 +60,7 @@ impl Releases {
         match released {
             Some(released) if released.found_gone => report.released_gone(),
             Some(released) if released.confirmed => report.released(reported),
-            _ => report.not_released(config.worst_case().map(|_| config.term())),
+            _ => report.not_released(config.worst_case().map(|_| config.ttl())),
         }
         signal
     }

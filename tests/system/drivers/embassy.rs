@@ -115,7 +115,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
     });
 
-    let mut leases = Leases::new(LeaseConfig::builder().term(Duration::from_millis(ttl)), slots)?;
+    let mut leases = Leases::new(LeaseConfig::builder().ttl(Duration::from_millis(ttl)), slots)?;
     let (locks, mut runner) = leases.split();
     let holders =
         locks.into_iter().zip(names).map(|(lock, name)| work(lock, name, ttl / 5, in_a_row));

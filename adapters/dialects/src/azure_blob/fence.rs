@@ -8,10 +8,6 @@ use tenure_core::{Fence, StaleToken, Token};
 
 use super::{Answer, DialectError, Operation, Step};
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// Starts raising the sequence number to `token`, so that lower tokens are refused. Any caller with
 /// write access can lock others out this way.
 #[must_use]

@@ -67,7 +67,3 @@ pub use error::DialectError;
 pub use inspect::{Observation, inspect};
 pub use name::BlobName;
 pub use operation::{Headers, LeaseId, Operation, VERSION};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{DialectError as Trouble, Observation as Sight};

@@ -24,10 +24,6 @@
 
 use super::{Answer, Operation};
 
-// Released names.
-#[doc(hidden)]
-pub use self::SettingsIssue as Concern;
-
 /// The method of Get Account Information. It is `HEAD` because CORS rules for locks allow that.
 pub const ACCOUNT_METHOD: &str = "HEAD";
 

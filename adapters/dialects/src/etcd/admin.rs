@@ -12,10 +12,6 @@ use super::{
 };
 use crate::places::blocker;
 
-// Released names.
-#[doc(hidden)]
-pub use self::foreign_keys as strangers;
-
 /// One holder of a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

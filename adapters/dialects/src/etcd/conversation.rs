@@ -223,12 +223,6 @@ impl<'a> Conversation<'a> {
         self.reusable
     }
 
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn seat(&self) -> ReusableLease {
-        self.reusable_lease()
-    }
-
     /// Returns whether a read after the watch was set up found another key ahead. If so, the next
     /// claim can be skipped.
     #[must_use]

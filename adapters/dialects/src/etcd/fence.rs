@@ -17,10 +17,6 @@ use super::{
     Step, Txn, TxnOp,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// The width of a stored token. It fits `i64::MAX`.
 pub(super) const TOKEN_DIGITS: usize = 19;
 

@@ -14,10 +14,6 @@ use super::{
     layout::{nonce_in, reader_in},
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::ReadLeader as Look;
-
 /// The shortest suffix, `/` and a hexadecimal lease ID, that marks a key without a lease as a
 /// candidate's.
 const MIN_LEASE_SUFFIX_LEN: usize = 15;

@@ -82,10 +82,3 @@ pub use layout::key;
 pub use lease_id::LeaseId;
 pub use operation::{Compare, Operation, Property, Range, Relation, Txn, TxnOp};
 pub use status::Status;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    DialectError as Trouble, Inspect as Look, Observation as Sight, ReusableLease as Seat,
-    TxnOp as Act,
-};

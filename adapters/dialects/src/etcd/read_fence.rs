@@ -13,10 +13,6 @@ use super::{
     fence::{self, TOKEN_DIGITS, Verdict, found, read},
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// Starts installing a reader's `token`, which rejects earlier writers.
 #[must_use]
 pub fn install(resource: &[u8], token: ReadToken) -> (FenceCheck<'_>, Step<'_, Verdict>) {

@@ -30,10 +30,6 @@ use super::{
 };
 use crate::json::Json;
 
-// Released names.
-#[doc(hidden)]
-pub use self::SettingsIssue as Concern;
-
 /// The first releases in which a replaced leader with a stalled disk cannot revoke leases
 /// (<https://github.com/etcd-io/etcd/issues/15247>).
 const LEASES_FIXED: [Version; 2] = [(3, 4, 31), (3, 5, 13)];

@@ -21,10 +21,6 @@ use crate::sql::{
     lease::token,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [LOCK, COUNT, PROBE, UNLOCK];
 

@@ -11,10 +11,6 @@ use super::{UserLock, error_codes::read};
 pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Statement, Step};
 
-// Released names.
-#[doc(hidden)]
-pub use self::ReadLeader as Look;
-
 /// The kind of lock that decides the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -13,10 +13,6 @@ use crate::sql::{
     whole_micros,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 

@@ -20,10 +20,6 @@
 pub use super::settings_issue::SettingsIssue;
 use crate::sql::Cell;
 
-// Released names.
-#[doc(hidden)]
-pub use self::SettingsIssue as Concern;
-
 // The bits of `Settings::other_engines`.
 const LEASE_TABLE: i64 = 1;
 const COUNTER_TABLE: i64 = 1 << 1;

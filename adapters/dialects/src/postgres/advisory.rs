@@ -28,10 +28,6 @@ use crate::sql::{
     Answer, Cell, Conversation, DialectError, ErrorReply, Key, Param, Statement, Step, lease::token,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 8] =
     [LOCK, LOCK_WITHIN, TRY_LOCK, NEXT_TOKEN, HOLDER, PROBE, UNLOCK, UNDO];

@@ -80,23 +80,12 @@ pub fn waiter(seniority: Option<Seniority>) -> Waiter {
 }
 
 /// Starts all `acquires`, whose concatenated lock names are `names`. `on_result` receives each
-/// reply in order. Of several acquires of one free lock, the first is granted.
+/// reply in order. Of several acquires of one free lock, the first is granted. `waiters` has the
+/// [`waiter`] of each acquire, or is empty if none of them waits.
 ///
 /// The whole batch fails if a row stays locked for longer than `row_timeout` (at least 1 ms).
 #[must_use]
 pub fn acquire_many<'a, K: FnMut(Reply)>(
-    acquires: &'a [Acquire],
-    names: &'a [u8],
-    row_timeout: Duration,
-    on_result: K,
-) -> (AcquireMany<'a, K>, Step<'a, ()>) {
-    acquire_in_turn(acquires, &[], names, row_timeout, on_result)
-}
-
-/// Like [`acquire_many`], with the [`waiter`] of each acquire.
-#[doc(hidden)]
-#[must_use]
-pub fn acquire_in_turn<'a, K: FnMut(Reply)>(
     acquires: &'a [Acquire],
     waiters: &'a [Waiter],
     names: &'a [u8],
@@ -223,7 +212,8 @@ mod tests {
     fn replies(results: &[u8]) -> (Result<(), DialectError>, Vec<Reply>) {
         let acquires = [acquire(b"a", NONCE, TTL, 0).unwrap(); 2];
         let mut replies = Vec::new();
-        let (mut conversation, _) = acquire_many(&acquires, b"a", TTL, |one| replies.push(one));
+        let (mut conversation, _) =
+            acquire_many(&acquires, &[], b"a", TTL, |one| replies.push(one));
         let Step::Done(result) = conversation.next(Answer::Row(&[Cell::Text(results)])) else {
             panic!("more to send")
         };

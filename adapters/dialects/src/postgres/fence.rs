@@ -17,10 +17,6 @@ use super::{error_codes::read, lease::millis, routing::on_primary};
 pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::token};
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any client
 /// that may do this can lock all others out.
 ///

@@ -11,10 +11,6 @@ use super::{lease::millis, routing::on_primary};
 pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Param, Statement, Step};
 
-// Released names.
-#[doc(hidden)]
-pub use self::ReadLeader as Look;
-
 /// The kind of lock that an election uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

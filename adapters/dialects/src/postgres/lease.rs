@@ -9,10 +9,6 @@ use crate::compact::compact;
 pub use crate::sql::lease::{Inspect, Observation};
 use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::reply, micros};
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The frequently used statements, for a driver that prepares them in advance.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 

@@ -117,16 +117,11 @@ pub fn start(request: RequestKind, seen: Option<Seen>, now: Instant) -> (Convers
 /// Starts making a [detached](crate::ticket) `grant` last for at least `ttl`. The reply is
 /// `Renewed` with its remaining TTL, or `Gone`. The store must report each record's age, or else an
 /// expired lease would be revived.
+///
+/// `seen` is as for [`start`], but the record is still read first. If it is unchanged, the earlier
+/// expiry counts, so a lease that the client has seen expire is not extended.
 #[must_use]
-pub fn extend(grant: &Detached, ttl: Duration, now: Instant) -> (Conversation, Step) {
-    extend_with(grant, ttl, None, now)
-}
-
-/// Like [`extend`], with `seen` as for [`start`]. The record is still read first. If it is
-/// unchanged, the earlier expiry counts, so a lease that the client has seen expire is not
-/// extended.
-#[must_use]
-pub fn extend_with(
+pub fn extend(
     grant: &Detached,
     ttl: Duration,
     seen: Option<Seen>,

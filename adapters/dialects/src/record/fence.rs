@@ -8,10 +8,6 @@ use tenure_core::{Fence, StaleToken, Token};
 
 use super::{Answer, Operation, Record, Step};
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// The result of a fence check.
 pub type Verdict = Result<(), StaleToken>;
 

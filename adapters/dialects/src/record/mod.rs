@@ -62,14 +62,10 @@ mod table;
 
 pub use crate::http::Version;
 pub use age::{AGE_SLACK, age_between};
-pub use conversation::{Answer, Conversation, Operation, Step, extend, extend_with, start};
+pub use conversation::{Answer, Conversation, Operation, Step, extend, start};
 pub use document::Document;
 pub use error::DialectError;
 pub use exchange::Exchange;
 pub use id::Id;
 pub use seen::{Holder, Record, Seen};
 pub use service::Service;
-
-// Released names.
-#[doc(hidden)]
-pub use self::DialectError as Trouble;

@@ -17,10 +17,6 @@ use tenure_core::{Fence, ReadToken, StaleToken, Token};
 use super::conversation::{Answer, Ask, Conversation, Step, fields, number};
 use super::{Arg, Command, Script, layout::beside};
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// Returns the prefix of a fence's key. Append `resource` to get the key, which is unique to the
 /// resource, is in its hash slot, and cannot be a lock's name.
 #[must_use]

@@ -15,10 +15,6 @@ use tenure_core::{Leader, Nonce, Token};
 use super::conversation::{Answer, Ask, Conversation, Step, keyword, number, time_left};
 use super::{Arg, Command, Script, layout::beside};
 
-// Released names.
-#[doc(hidden)]
-pub use self::Observation as Sight;
-
 /// Returns the prefix of the key of a leader's value. Append `lock` to get the key.
 #[must_use]
 pub fn key_prefix(lock: &[u8]) -> Arg<'static> {

@@ -87,7 +87,3 @@ pub use moved::Moved;
 pub use namespace::{InvalidPrefix, Namespace};
 pub use script::Script;
 pub use wake::{CHANNEL, woken};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{Arg as Word, DialectError as Trouble, Inspect as Look, Observation as Sight};

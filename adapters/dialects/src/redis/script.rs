@@ -210,23 +210,8 @@ impl Script {
         "d5da9e044ecacc0ebe13200c5f38bb2396415d76"
     );
 
-    /// Returns every public script.
-    pub fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([
-            Self::SHARED,
-            Self::READ,
-            Self::ADMIN,
-            Self::RESET,
-            Self::TICKET,
-            Self::PERMIT,
-            Self::BATCH,
-            Self::WAITER,
-        ])
-    }
-
-    /// The scripts of exclusive locks, their fences, elections and quorums. See also
-    /// [`every`](Self::every).
-    pub const ALL: [Self; 16] = [
+    /// Every public script.
+    pub const ALL: [Self; 24] = [
         Self::ACQUIRE,
         Self::RENEW,
         Self::RENEW_MANY,
@@ -243,6 +228,14 @@ impl Script {
         Self::FORM,
         Self::SEAT,
         Self::UNSEAT,
+        Self::SHARED,
+        Self::READ,
+        Self::ADMIN,
+        Self::RESET,
+        Self::TICKET,
+        Self::PERMIT,
+        Self::BATCH,
+        Self::WAITER,
     ];
 }
 
@@ -284,7 +277,9 @@ mod tests {
 
     #[test]
     fn every_hash_matches_its_source() {
-        for Script { source, sha1 } in Script::every().chain([Script::PAGE, Script::PLAIN_WAITER]) {
+        for Script { source, sha1 } in
+            Script::ALL.into_iter().chain([Script::PAGE, Script::PLAIN_WAITER])
+        {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }
     }

@@ -41,10 +41,6 @@ pub(crate) use statement::Param;
 pub use statement::{Statement, Value};
 pub(crate) use term::{micros, whole_micros};
 
-// Released names.
-#[doc(hidden)]
-pub use self::DialectError as Trouble;
-
 /// Generates arbitrary cells, with a bias towards edge cases.
 #[cfg(test)]
 pub(crate) fn any_cell() -> impl proptest::strategy::Strategy<Value = Cell<'static>> {

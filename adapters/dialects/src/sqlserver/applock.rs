@@ -14,10 +14,6 @@ use crate::sql::{
     Answer, Cell, Conversation, DialectError, ErrorReply, Key, Statement, Step, lease::token,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The statements of a lock.
 pub const STATEMENTS: [&str; 6] = [ACQUIRE, PROBE, RELEASE, INSPECT, IN_TRANSACTION, COUNT];
 

@@ -13,10 +13,6 @@ use super::error_codes::read;
 pub use crate::sql::read_fence::ReadCheck;
 use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::token};
 
-// Released names.
-#[doc(hidden)]
-pub use self::FenceCheck as Offer;
-
 /// Starts raising the fence of `resource` to `token`, so that lower tokens are refused. Any user
 /// who may do this can lock out all others.
 #[must_use]

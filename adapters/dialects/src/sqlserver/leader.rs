@@ -12,10 +12,6 @@ use super::error_codes::read;
 pub use crate::sql::leader::{Proclaim, ReadLeader};
 use crate::sql::{Key, Statement, Step};
 
-// Released names.
-#[doc(hidden)]
-pub use self::ReadLeader as Look;
-
 /// The statements of an election.
 pub const STATEMENTS: [&str; 2] = [PROCLAIM, LOOK];
 

@@ -6,10 +6,6 @@ use super::error_codes::read;
 pub use crate::sql::lease::{Inspect, Observation};
 use crate::sql::{Answer, Conversation, DialectError, Key, Statement, Step, lease::reply, micros};
 
-// Released names.
-#[doc(hidden)]
-pub use self::{Inspect as Look, Observation as Sight};
-
 /// The statements that acquire, renew, release and inspect a lease.
 pub const STATEMENTS: [&str; 4] = [ACQUIRE, RENEW, RELEASE, INSPECT];
 

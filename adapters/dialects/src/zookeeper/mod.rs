@@ -72,7 +72,3 @@ pub use operation::{Answer, Operation, Stat};
 pub use path::{LockPath, NodePath};
 pub use queue::{first, holders};
 pub use text::Text;
-
-// Released names.
-#[doc(hidden)]
-pub use self::{DialectError as Trouble, HeartbeatTracker as Pulse};

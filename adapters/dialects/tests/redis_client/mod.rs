@@ -47,7 +47,7 @@ struct Host<'a> {
 impl<'a> Host<'a> {
     /// Creates a host that has started to acquire `name`, and has no socket yet.
     fn new(name: &'a str, options: Options<&'a str>) -> Self {
-        let config = LeaseConfig::builder().term(Duration::from_secs(12));
+        let config = LeaseConfig::builder().ttl(Duration::from_secs(12));
         let mut lock = Lock::new(name, config, options).unwrap();
         lock.acquire(ms(0), [1; 16], Wait::Forever).unwrap();
         let mut host =

@@ -31,7 +31,7 @@ use crate::{
 const TTL: Duration = Duration::from_secs(10);
 
 fn config() -> LeaseConfigBuilder {
-    LeaseConfig::builder().term(TTL.into())
+    LeaseConfig::builder().ttl(TTL.into())
 }
 
 /// Runs `test` with locks of these names, while their runner runs.

@@ -41,7 +41,7 @@ pub(super) async fn execute_batch(
             // Half of the time is left for sending the requests alone.
             let timeout = row_timeout / 2;
             let keep = |reply| replies.push(Some(reply));
-            let operation = batches::acquire_in_turn(&rows, &waiters, &names, timeout, keep);
+            let operation = batches::acquire_many(&rows, &waiters, &names, timeout, keep);
             (encoded, session.converse(operation).await)
         }
         Operation::Renew => {

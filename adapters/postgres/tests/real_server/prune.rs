@@ -179,7 +179,9 @@ async fn an_acquire_whose_snapshot_is_older_than_the_floor_fails() {
     let client = database.client().await;
     let rows = [batches::acquire(b"a", nonce(2), TTL, 0).unwrap()];
     let (_, Step::Send(alone)) = lease::start(b"a", acquire(2), TTL) else { panic!() };
-    let (_, Step::Send(batch)) = batches::acquire_many(&rows, b"a", TTL, drop) else { panic!() };
+    let (_, Step::Send(batch)) = batches::acquire_many(&rows, &[], b"a", TTL, drop) else {
+        panic!()
+    };
     // The first prune creates the floor, and the second updates it.
     for statement in [alone, batch] {
         client.batch_execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await.unwrap();

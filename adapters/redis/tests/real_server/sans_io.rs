@@ -28,7 +28,7 @@ struct Host {
 
 impl Host {
     fn new(port: u16, options: Options<&'static str>, has_wake_ups: bool) -> Self {
-        let config = LeaseConfig::builder().term(Duration::from_secs(600));
+        let config = LeaseConfig::builder().ttl(Duration::from_secs(600));
         let mut lock = Lock::new("job", config, options).unwrap();
         lock.set_wake_ups(has_wake_ups).unwrap();
         Self { lock, port, socket: None, number: 0, round_trips: vec![], errors: String::new() }

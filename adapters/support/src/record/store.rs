@@ -128,7 +128,7 @@ impl<B: Backend> RecordStore<B> {
         grant: Detached,
         ttl: Duration,
     ) -> Result<Option<Duration>, StoreError> {
-        let started = record::extend_with(&grant, ttl, self.cache.get(lock), now());
+        let started = record::extend(&grant, ttl, self.cache.get(lock), now());
         let reply = self.converse(lock, started, || Ok(())).await?;
         Ok(if let Reply::Renewed { term } = reply { Some(term) } else { None })
     }

@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn only_an_explicit_grace_period_raises_the_limit() {
-        let longest = LeaseConfig::builder().term(LeaseConfig::MAX_TTL).build().unwrap().grace();
+        let longest = LeaseConfig::builder().ttl(LeaseConfig::MAX_TTL).build().unwrap().grace();
         for detection in [MAX_DETECTION, Timing::DEFAULT.detection()] {
             assert_eq!(limit(detection, longest), DEFAULT_LIMIT);
             assert_eq!(limit(detection, Duration::MAX), MAX_LIMIT);

@@ -206,11 +206,6 @@ impl LockBuilder {
         Self(self.0.ttl(ttl))
     }
 
-    /// An alias of [`ttl`](Self::ttl).
-    pub fn term(self, term: Duration) -> Self {
-        Self(self.0.term(term))
-    }
-
     /// Sets the [grace period](crate::LockBuilder::grace).
     pub fn grace(self, grace: Duration) -> Self {
         Self(self.0.grace(grace))

@@ -88,7 +88,7 @@ impl DefaultRecord {
 
         let since = host::wall_clock().checked_sub(held_for)?;
         let info = host::this_process(None, since);
-        let ttl = lock.config.term();
+        let ttl = lock.config.ttl();
         let record = |grant| HolderRecord { grant, ttl, info: info.clone() };
         let records = lock.grants(nonce, token).into_iter().map(record).collect();
 

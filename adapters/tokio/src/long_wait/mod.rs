@@ -44,7 +44,7 @@ impl LongWait {
         {
             return None;
         }
-        let ttl = lock.config.term();
+        let ttl = lock.config.ttl();
         if !can_outlast(lock, wait, ttl) {
             return None;
         }

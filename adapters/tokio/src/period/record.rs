@@ -66,7 +66,7 @@ impl Record {
     fn time_limit(&self, wait: Wait) -> Duration {
         match (&self.lock, wait) {
             // A single try retries its acquire for half the TTL, so its check gets the same time.
-            (Some(lock), Wait::Once) => SHORTEST_CHECK.max(lock.config.term() / 2),
+            (Some(lock), Wait::Once) => SHORTEST_CHECK.max(lock.config.ttl() / 2),
             (Some(lock), Wait::Until(end)) => SHORTEST_CHECK.max(end.saturating_since(lock.now())),
             _ => Duration::MAX,
         }
@@ -95,7 +95,7 @@ impl Record {
         let token = Token::new(seconds).unwrap_or(Token::MAX);
 
         let config = self.lock.as_ref().map(|lock| lock.config);
-        let ttl = config.map(|config| config.term()).unwrap_or_default();
+        let ttl = config.map(|config| config.ttl()).unwrap_or_default();
         let attempt_timeout = config.map(|config| config.attempt_timeout()).unwrap_or_default();
         let request_timeout = attempt_timeout.max(REQUEST_TIMEOUT);
 

@@ -260,7 +260,7 @@ impl Slots {
     /// lock.
     async fn try_once_per_ttl(&self, first: u32) -> HeldSlot {
         loop {
-            sleep(self.lock.config.term()).await;
+            sleep(self.lock.config.ttl()).await;
             if let Ok(found) = self.try_each(first).await {
                 return found;
             }

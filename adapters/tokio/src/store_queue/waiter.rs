@@ -266,7 +266,7 @@ impl StoreWaiter {
         if let Some(Observation { obstacle: Err(error), .. }) = self.observe() {
             return Err(error.with_failure(Failure::NotSent));
         }
-        let retry_after = Some(self.lock.config.term() / 2);
+        let retry_after = Some(self.lock.config.ttl() / 2);
         Ok(Response::Store(Reply::NotYet { retry_after }.into()))
     }
 
@@ -339,7 +339,7 @@ impl StoreWaiter {
     /// stays dormant indefinitely.
     fn activate_one_per_ttl(&self) {
         let mut queue = locked(&self.queue);
-        if queue.activated_at.elapsed() >= self.lock.config.term() {
+        if queue.activated_at.elapsed() >= self.lock.config.ttl() {
             queue.activated_at = Instant::now();
             let oldest = queue.entries.activate_oldest();
             drop(queue);
@@ -352,7 +352,7 @@ impl StoreWaiter {
 
     /// Makes the others rely on this waiter for longer than it takes between two steps.
     fn extend(&self, deadline: &mut Instant) {
-        *deadline = (Instant::now() + self.lock.config.term() / 2).max(*deadline);
+        *deadline = (Instant::now() + self.lock.config.ttl() / 2).max(*deadline);
     }
 
     /// Returns how much longer to rely on the others. Tenure's thread never stops stepping them.

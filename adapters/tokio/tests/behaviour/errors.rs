@@ -61,7 +61,7 @@ async fn the_ttl_is_clamped_to_the_stores_range() {
     let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
     for (requested, expected) in [(5, 15), (20, 20), (3_600, 60)] {
         let lock = store.builder(&clock).ttl(Duration::from_secs(requested)).build().unwrap();
-        assert_eq!(lock.config().term(), Duration::from_secs(expected));
+        assert_eq!(lock.config().ttl(), Duration::from_secs(expected));
     }
     assert!(store.builder(&clock).ttl(Duration::ZERO).build().is_err());
 }
@@ -71,9 +71,9 @@ fn term_is_an_alias_of_ttl() {
     let store = TestStore::new().with_ttl_range(Duration::from_secs(15), Duration::from_secs(60));
     let builder = || store.builder(&VirtualClock::new());
     let requested = Duration::from_secs(5);
-    let lock = builder().term(requested).build().unwrap();
-    let blocking = tenure::blocking::LockBuilder::from(builder()).term(requested).build().unwrap();
-    assert_eq!([lock.config().term(), blocking.config().term()], [Duration::from_secs(15); 2]);
+    let lock = builder().ttl(requested).build().unwrap();
+    let blocking = tenure::blocking::LockBuilder::from(builder()).ttl(requested).build().unwrap();
+    assert_eq!([lock.config().ttl(), blocking.config().ttl()], [Duration::from_secs(15); 2]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -68,7 +68,7 @@ async fn a_refused_renewal_and_a_refused_release_are_retried() {
     let (sender, failures) = std::sync::mpsc::channel();
     let report = move |error: &tenure::StoreError| sender.send(error.to_string()).unwrap();
     let lock = store.builder(&clock).on_release_failure(report).build().unwrap();
-    let ttl = lock.config().term();
+    let ttl = lock.config().ttl();
     let guard = lock.acquire().await.unwrap();
 
     // A refused renewal puts the lease at risk, and a retry recovers it.

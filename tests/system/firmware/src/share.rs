@@ -39,7 +39,7 @@ async fn run() {
 /// Acquires, renews and releases a lock.
 #[cfg_attr(not(any(feature = "run", feature = "run-with")), expect(dead_code))]
 async fn lock() -> Option<()> {
-    let config = LeaseConfig::builder().term(Duration::from_secs(12));
+    let config = LeaseConfig::builder().ttl(Duration::from_secs(12));
     let mut leases = Leases::new(config, ["valve"]).ok()?;
     let ([mut valve], mut runner) = leases.split();
     #[cfg(feature = "run-with")]

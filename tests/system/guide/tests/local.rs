@@ -66,7 +66,7 @@ fn recommended_settings_have_the_stated_effects() -> Result<()> {
         let [_, ttl, grace, warning, takeover, largest_grace] = row[..] else {
             panic!("expected six cells: {row:?}");
         };
-        let ttl = LeaseConfig::builder().term(seconds(ttl)?);
+        let ttl = LeaseConfig::builder().ttl(seconds(ttl)?);
         let worst = ttl.grace(seconds(grace)?).build()?.worst_case().context("a TTL")?;
         assert_eq!(format!("{:.1} s", worst.warning.as_secs_f64()), warning);
         assert_eq!(format!("{:.1} s", worst.takeover.as_secs_f64()), takeover);

@@ -23,7 +23,7 @@ pub(crate) fn target(bytes: &[u8]) {
     // Each setting keeps its default in half of the inputs.
     let mut builder = LeaseConfig::builder();
     if source.one_in(2) {
-        builder = builder.term(source.duration());
+        builder = builder.ttl(source.duration());
     }
     if source.one_in(2) {
         builder = builder.grace(source.duration());
@@ -63,7 +63,7 @@ pub(crate) fn target(bytes: &[u8]) {
 
 /// Checks the properties of every accepted configuration, whether built or deserialised.
 pub(crate) fn check_config(config: &LeaseConfig) {
-    let ttl = config.term();
+    let ttl = config.ttl();
     assert!((LeaseConfig::MIN_TTL..=LeaseConfig::MAX_TTL).contains(&ttl), "{config:?}");
     assert!(!config.attempt_timeout().is_zero(), "the attempt timeout is zero: {config:?}");
     let (floor, ceiling) = config.poll_pause();
@@ -86,7 +86,7 @@ pub(crate) fn check_config(config: &LeaseConfig) {
 /// Checks that the usable part of a TTL never exceeds what remains after drift and margins (D1),
 /// and grows with the TTL.
 fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Duration) {
-    for ttl in [config.term(), other, Duration::ZERO, Duration::MAX] {
+    for ttl in [config.ttl(), other, Duration::ZERO, Duration::MAX] {
         let usable = config.usable(ttl);
         assert!(usable.as_nanos() <= deductions.usable(ttl), "D1: {usable:?} of {ttl:?}");
         assert!(usable <= config.usable(Duration::MAX), "usable time is not monotonic: {ttl:?}");
@@ -98,7 +98,7 @@ fn check_usable_time(config: &LeaseConfig, deductions: Deductions, other: Durati
 fn survives_one_lost_renewal(config: &LeaseConfig) {
     let mut lease = Lease::new(*config, 1);
     lease.handle(Instant::ZERO, Input::Acquire { entropy: [1; 16], wait: Wait::Once });
-    let ttl = config.term();
+    let ttl = config.ttl();
     let session = config.assurance() == Assurance::Session;
     let promise = if session { Promise::Session } else { Promise::Term(ttl) };
 

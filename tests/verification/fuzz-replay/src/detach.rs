@@ -39,7 +39,7 @@ pub(crate) fn target(bytes: &[u8]) {
         }
         if has_detach && let Some(grant) = host.detach() {
             // The time that a ticket reports as left must allow for drift and margins (D1).
-            let remaining = source.duration().min(config.term() * 1_000);
+            let remaining = source.duration().min(config.ttl() * 1_000);
             let elapsed = source.duration();
             let limit = deductions.usable(remaining).saturating_sub(elapsed.as_nanos());
             assert!(grant.time_left(remaining, elapsed).as_nanos() <= limit, "D1");
@@ -94,7 +94,7 @@ impl Host {
 
     /// Generates an arbitrary reply for `nonce`.
     fn reply(&self, source: &mut Source<'_>, nonce: Nonce) -> Reply {
-        let ttl = source.maybe_duration().unwrap_or_else(|| self.lease.config().term());
+        let ttl = source.maybe_duration().unwrap_or_else(|| self.lease.config().ttl());
         let promise = source.pick(&[Promise::Term(ttl), Promise::Place, Promise::Session]);
         let token = source.token();
         source.pick(&[

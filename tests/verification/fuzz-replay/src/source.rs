@@ -145,7 +145,7 @@ impl<'a> Source<'a> {
             (Waiting::Block, Assurance::Session),
         ]);
         let ttl = Duration::from_millis(2_000 + u64::from(self.any::<u16>()));
-        let store = LeaseConfig::builder().waiting(waiting).assurance(assurance).term(ttl);
+        let store = LeaseConfig::builder().waiting(waiting).assurance(assurance).ttl(ttl);
 
         let deductions = Deductions {
             ppm: u32::from(self.any::<u8>()) * 200,

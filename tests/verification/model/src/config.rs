@@ -18,7 +18,7 @@ pub(crate) fn config(ttl: u32, attempt_timeout: u64) -> LeaseConfig {
     // A short TTL leaves less room for the grace period.
     let grace = if ttl < 5 { TICK / 4 * 3 } else { TICK };
     LeaseConfig::builder()
-        .term(Duration::from_micros(TICK) * ttl)
+        .ttl(Duration::from_micros(TICK) * ttl)
         .drift(Drift::from_ppm(1_000_000 / ttl.max(4)))
         .quantum(Duration::ZERO)
         .margin(Duration::ZERO)

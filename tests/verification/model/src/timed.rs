@@ -93,7 +93,7 @@ impl Parameters {
 
     /// Returns the reply that a flawed host invents for a request that has failed.
     fn false_renewal<M: Machine>(&self) -> Option<M::Reply> {
-        if self.flawed { M::renewed(self.config().term()) } else { None }
+        if self.flawed { M::renewed(self.config().ttl()) } else { None }
     }
 }
 

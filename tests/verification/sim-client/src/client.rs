@@ -207,7 +207,7 @@ impl Target {
 fn lock(adapter: &Arc<Adapter>, name: &str) -> Lock {
     let host = adapter.network.host.clone();
     let builder = Lock::builder(Link::new(Arc::clone(adapter)), name)
-        .term(Duration::from_micros(host.plan.term))
+        .ttl(Duration::from_micros(host.plan.term))
         .drift(Drift::from_ppm(DRIFT))
         .poll_pause(Duration::from_millis(50), Duration::from_millis(200))
         .clock(host.clone())

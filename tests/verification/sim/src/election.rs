@@ -331,7 +331,7 @@ impl World {
             let spans = self.clients.iter().map(|client| of(&client.plan.config));
             spans.max().unwrap_or_default().as_micros() as Micros * 6 / 5
         };
-        let pause = longest(|config| config.poll_pause().1.min(config.term() / 3));
+        let pause = longest(|config| config.poll_pause().1.min(config.ttl() / 3));
         let timeout = longest(LeaseConfig::attempt_timeout);
         (timeout + pause + SECONDS, pause + 8 * self.scenario.faults.latency)
     }

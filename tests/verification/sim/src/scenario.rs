@@ -400,7 +400,7 @@ impl Scenario {
     }
 
     pub(crate) fn max_ttl(&self) -> Micros {
-        let asked = self.clients.iter().map(|plan| plan.config.term().as_micros() as Micros).max();
+        let asked = self.clients.iter().map(|plan| plan.config.ttl().as_micros() as Micros).max();
         let granted = self.sites.iter().map(|site| site.store.ttl_range.0).max();
         asked.max(granted).unwrap_or(0)
     }

@@ -32,9 +32,3 @@ pub use membership::{
     Change, Counting, Member, Membership, NODE, NodeReport, census, enable_voting, form, quorum_of,
     remove_node,
 };
-
-// Released names.
-#[doc(hidden)]
-pub use self::{
-    Membership as Standing, NodeReport as Census, enable_voting as seat, remove_node as unseat,
-};

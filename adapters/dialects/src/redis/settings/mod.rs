@@ -39,10 +39,6 @@ pub use self::{
 use super::{DialectError, ErrorReply, Layout, resp::Value};
 use crate::json::Json;
 
-// Released names.
-#[doc(hidden)]
-pub use self::SettingsIssue as Concern;
-
 /// What a server has revealed about its configuration. The default value knows nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Settings {

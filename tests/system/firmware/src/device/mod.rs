@@ -37,7 +37,7 @@ async fn live(leases: &'static mut Leases<'static, 2>) {
 #[inline(never)]
 fn leases() -> &'static mut Leases<'static, 2> {
     let config =
-        LeaseConfig::builder().term(Duration::from_secs(6)).grace(Duration::from_millis(1_500));
+        LeaseConfig::builder().ttl(Duration::from_secs(6)).grace(Duration::from_millis(1_500));
     LEASES.init(Leases::new(config, ["valve", "shift"]).unwrap())
 }
 

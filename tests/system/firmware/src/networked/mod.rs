@@ -50,5 +50,5 @@ pub(crate) fn options() -> Options<'static> {
 }
 
 pub(crate) fn config() -> LeaseConfigBuilder {
-    LeaseConfig::builder().term(Duration::from_secs(15)).grace(Duration::from_secs(4))
+    LeaseConfig::builder().ttl(Duration::from_secs(15)).grace(Duration::from_secs(4))
 }

@@ -114,8 +114,7 @@ impl Oracle {
             }
             ElectionInput::Seen { op, leader, remaining } => {
                 let Some(look) = take_request(&mut self.look, op) else { return };
-                let usable =
-                    self.deductions.usable(remaining.unwrap_or_else(|| self.config.term()));
+                let usable = self.deductions.usable(remaining.unwrap_or_else(|| self.config.ttl()));
                 self.observation = leader.map(|leader| (leader, nanos(look.sent) + usable));
             }
         }

@@ -222,7 +222,7 @@ impl Oracle {
                 match promise {
                     // `Place` carries no TTL, so the requested TTL applies.
                     Promise::Place if !matches!(sent.kind, RequestKind::Claim { .. }) => {
-                        nanos(first) + self.deductions.usable(self.config.term())
+                        nanos(first) + self.deductions.usable(self.config.ttl())
                     }
                     Promise::Term(ttl) => nanos(first) + self.deductions.usable(ttl),
                     Promise::Session => nanos(at),
@@ -308,7 +308,7 @@ impl Oracle {
             .iter()
             .filter(|other| Class::of(other.kind) == Class::Cleanup && other.kind.nonce() == nonce);
         let first = tries.next().map_or(sent.at, |first| first.at);
-        let ttl = self.config.term();
+        let ttl = self.config.ttl();
         let lifetime = ttl + self.config.drift().of(ttl) + self.deductions.quantum;
         self.now.saturating_since(first) >= lifetime
     }

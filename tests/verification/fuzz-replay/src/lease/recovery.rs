@@ -70,7 +70,7 @@ impl Recovery {
         let nonce = kind.nonce();
         let promise = match self.lease.config().assurance() {
             Assurance::Session => Promise::Session,
-            _ => Promise::Term(self.lease.config().term()),
+            _ => Promise::Term(self.lease.config().ttl()),
         };
         let next = self.lease.highest_token().and_then(|token| Token::new(token.get() + 1));
         let token = next.unwrap_or(Token::MIN);

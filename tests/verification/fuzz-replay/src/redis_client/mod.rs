@@ -26,7 +26,7 @@ pub(crate) fn target(bytes: &[u8]) {
     if tests_connection {
         connection(Connection::new(options), &name, source);
     } else {
-        let mut new = Lock::new(&*name, LeaseConfig::builder().term(TTL), options).expect("a lock");
+        let mut new = Lock::new(&*name, LeaseConfig::builder().ttl(TTL), options).expect("a lock");
         new.set_wake_ups(has_wake_ups).expect("an idle lock");
         lock(new, source);
     }

@@ -51,7 +51,7 @@ pub(super) struct Backoff {
 impl Backoff {
     pub(super) fn new(plan: &ClientPlan, kind: Kind) -> Self {
         Self {
-            ttl: plan.config.term().as_micros() as Micros,
+            ttl: plan.config.ttl().as_micros() as Micros,
             poll: plan.poll,
             per_entry: kind == Kind::Queue,
             retry_refusals: plan.config.retry_refusals(),

@@ -199,7 +199,7 @@ impl Checker {
             wake_at: None,
             planned_wake: None,
             drained: true,
-            ttl: plan.config.term(),
+            ttl: plan.config.ttl(),
             renewals_failed: 0,
             recoveries: 0,
             at_risk: false,

@@ -67,7 +67,7 @@ struct AppRelease {
 
 impl Releases {
     pub(super) fn new(plan: &ClientPlan, kind: Kind) -> Self {
-        let ttl = plan.config.term();
+        let ttl = plan.config.ttl();
         Self {
             ttl: ttl.as_micros() as Micros,
             max_lifetime: plan.deductions.max_lifetime(ttl),

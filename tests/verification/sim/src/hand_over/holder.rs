@@ -70,7 +70,7 @@ impl Holder {
                 self.has_renewed = true;
             }
             Input::Reply { reply: Reply::Granted { nonce, promise, .. }, .. } => {
-                self.has_short_grant = promise != Promise::Term(self.lease.config().term());
+                self.has_short_grant = promise != Promise::Term(self.lease.config().ttl());
                 tally.count_if(self.detached.contains(&nonce), seen::LATE_GRANT);
             }
             _ => {}
