@@ -138,7 +138,10 @@ function deploy(t, stored) {
   }
 
   const namespace = { idFromName: (name) => name, get: (name) => ({ fetch: (url, init) => fetch(name, url, init) }) };
-  return { clock, send, locks: new LockManager(durableObject(namespace)) };
+  const locks = new LockManager(durableObject(namespace));
+  // A lease that was granted by mistake would keep the process running.
+  t.after(() => locks.close());
+  return { clock, send, locks };
 }
 
 for (const [title, { requests, record, replies }] of Object.entries(LOCKS)) {
