@@ -216,7 +216,7 @@ pub(crate) fn read_config(config: &JsValue) -> Converted<LeaseConfig> {
     let (floor, ceiling) = LeaseConfig::default().poll_pause();
     let mut builder = LeaseConfig::builder()
         .poll_pause(config.poll_floor.unwrap_or(floor), config.poll_ceiling.unwrap_or(ceiling));
-    set(&mut builder, LeaseConfigBuilder::term, config.term);
+    set(&mut builder, LeaseConfigBuilder::ttl, config.term);
     set(&mut builder, LeaseConfigBuilder::grace, config.grace);
     set(&mut builder, LeaseConfigBuilder::drift, config.drift.map(Drift::from_ppm));
     set(&mut builder, LeaseConfigBuilder::quantum, config.quantum);

@@ -108,7 +108,7 @@ impl Settings<'_> {
         let mut builder =
             Lock::builder(self.store.client.clone(), name).require(self.required.clone());
         for (milliseconds, set) in [
-            (self.options.ttl_ms, LockBuilder::term as fn(_, _) -> _),
+            (self.options.ttl_ms, LockBuilder::ttl as fn(_, _) -> _),
             (self.options.grace_ms, LockBuilder::grace),
             (self.options.at_most_ms, LockBuilder::at_most),
             (self.options.attempt_timeout_ms, LockBuilder::attempt_timeout),
