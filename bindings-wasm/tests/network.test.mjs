@@ -18,7 +18,7 @@ import { quiet, sleep, until } from "./behaviour/helpers.mjs";
 import { inner } from "./inner.mjs";
 import { linkTo } from "./link.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
-import { certificates, freePort, startPostgres, startRedis } from "./servers.mjs";
+import { certificates, folder, freePort, startPostgres, startRedis } from "./servers.mjs";
 
 const limit = { timeout: 90_000 };
 const [cache, database] = await Promise.all([startRedis(), startPostgres()]);

@@ -26,7 +26,7 @@ test("the slim package says what it lacks, until it has it", async () => {
     idFromName() {},
     get: () => ({ fetch: (url, request) => object.fetch(new Request(url, request)) }),
   };
-  await assert.rejects(new LockManager(durableObject(namespace)).acquire("a", { mode: "shared" }), /no readers/);
+  await assert.rejects(new LockManager(durableObject(namespace)).acquire("a", { mode: "shared" }), /module is missing/);
 
   // This entry point brings the complete module along.
   const { Quorum } = await import("tenure/quorum");
