@@ -52,10 +52,12 @@ async function deferElectionModules(code) {
   if (!statement) return undefined;
 
   const modules = (await readFile(`dist/${file}`, "utf8")).match(/generated\/modules\/\w+\.js/g);
+  const loaders = modules.map((module) => `() => import("../${module}")`);
   const statements = [
-    'export { Election } from "../election/election.js";',
-    'import { deferModule } from "../election/deferred-modules.js";',
-    ...modules.map((module) => `deferModule(() => import("../${module}"));`),
+    'import { Election as Class } from "../election/election.js";',
+    'import { withDeferredModules } from "../election/deferred-modules.js";',
+    // A bundler that gets the chunks can drop the modules with this call.
+    `export const Election = /* @__PURE__ */ withDeferredModules(Class, [${loaders}]);`,
   ];
   return code.replace(statement, statements.join("\n"));
 }

@@ -37,6 +37,30 @@ const LOCK_MODULES = {
   redlock: ["redlock"],
 };
 
+const [azure, database, ...nodes] = await Promise.all([
+  azurite(),
+  startPostgres(),
+  ...[1, 2, 3].map(() => startRedis()),
+]);
+after(() => azure.stop());
+const pool = new pg.Pool({ connectionString: database.url, allowExitOnIdle: true }).on("error", () => {});
+await (await import("tenure/postgres")).postgres(pool, quiet).init();
+
+const miniflare = new Miniflare(
+  convertV4MiniflareOptions({
+    host: "127.0.0.1",
+    port: 0,
+    // Otherwise it downloads the data of `request.cf`.
+    cf: false,
+    modules: true,
+    script: "export default {};",
+    d1Databases: ["DB"],
+    r2Buckets: ["BUCKET"],
+  }),
+);
+after(() => miniflare.dispose());
+const { DB, BUCKET } = await miniflare.getBindings();
+
 // Inside this package, so that "tenure" resolves.
 const folder = await mkdtemp(join(import.meta.dirname, "node_modules/.elections-"));
 after(() => rm(folder, { recursive: true }));
@@ -61,6 +85,14 @@ const bundlers = {
   },
 };
 
+/** With custom conditions, a bundler takes the files that are meant for Node itself. */
+async function bundleChunks(program) {
+  const stdin = { contents: program, resolveDir: import.meta.dirname };
+  const options = { stdin, bundle: true, format: "esm", platform: "node", conditions: ["development"] };
+  const { outputFiles, metafile } = await esbuild({ ...options, metafile: true, write: false });
+  return { code: outputFiles[0].text, inputs: Object.keys(Object.values(metafile.outputs)[0].inputs) };
+}
+
 /** Loads a bundle, which shares no code and no module with another. */
 const load = ({ code }) => import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
 
@@ -84,6 +116,11 @@ describe("an unused Election", () => {
         assert.deepEqual(modulesIn(inputs, /generated\/modules\/(\w+)/), modules, title);
         assert.deepEqual(modulesIn(inputs, /dist\/(.*election.*)/), [], title);
       }
+    });
+
+    test(`of tenure/${store} adds no module to a bundle of Node's chunks`, limit, async () => {
+      const { inputs } = await bundleChunks(program);
+      assert.deepEqual(modulesIn(inputs, /chunks\/(\w+)-wasm/), modules);
     });
 
     test(`of tenure/${store} leads to no further module for an edge runtime`, limit, async () => {
@@ -117,31 +154,7 @@ describe("an unused Election", () => {
   test("is checked for every store", () => assert.deepEqual(Object.keys(LOCK_MODULES), Object.keys(STORES)));
 });
 
-describe("an election", async () => {
-  const [azure, database, ...nodes] = await Promise.all([
-    azurite(),
-    startPostgres(),
-    ...[1, 2, 3].map(() => startRedis()),
-  ]);
-  after(() => azure.stop());
-  const pool = new pg.Pool({ connectionString: database.url, allowExitOnIdle: true }).on("error", () => {});
-  await (await import("tenure/postgres")).postgres(pool, quiet).init();
-
-  const miniflare = new Miniflare(
-    convertV4MiniflareOptions({
-      host: "127.0.0.1",
-      port: 0,
-      // Otherwise it downloads the data of `request.cf`.
-      cf: false,
-      modules: true,
-      script: "export default {};",
-      d1Databases: ["DB"],
-      r2Buckets: ["BUCKET"],
-    }),
-  );
-  after(() => miniflare.dispose());
-  const { DB, BUCKET } = await miniflare.getBindings();
-
+describe("an election", () => {
   /** Returns a namespace whose objects run in this process. */
   function namespaceOf(LockObject) {
     const objects = new Map();
@@ -240,6 +253,11 @@ describe("an election", async () => {
       }
     });
   }
+
+  test("works in a bundle of Node's chunks", limit, async () => {
+    const entry = await load(await bundleChunks(electing("redis")));
+    assert.deepEqual(await elect(entry.Election, openTwice("redis", entry), newName()), EXPECTED);
+  });
 
   test("on the store of another entry point says what a bundle must import", limit, async () => {
     const program = 'export { Election } from "tenure/memory"; export { etcd } from "tenure/etcd";';

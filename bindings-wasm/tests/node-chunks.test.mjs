@@ -51,6 +51,14 @@ async function run(code, how) {
   return (await running).stdout.trim();
 }
 
+/** Returns the URLs of the files that a new process loads for `entry`. */
+async function filesLoadedBy(entry, how) {
+  const code = `const load = (url, context, next) => (console.log(url), next(url, context));
+    process.getBuiltinModule("node:module").registerHooks({ load });
+    ${how}("${entry}");`;
+  return (await run(code, how)).split("\n").filter((url) => url.startsWith("file:"));
+}
+
 /** Bundles a program for Node. Any `conditions` replace the condition `module`. */
 async function bundle(contents, how, conditions) {
   const { outputFiles, metafile } = await esbuild({
@@ -75,8 +83,8 @@ for (const [how, load] of Object.entries(loaders)) {
   test(`with ${how}, Node loads a few files`, limit, async () => {
     assert.ok(isChunk(how === "import" ? import.meta.resolve("tenure") : load.resolve("tenure")));
     for (const [entry, most] of Object.entries({ tenure: 8, "tenure/redis": 5, "tenure/postgres": 5 })) {
-      const { files } = await bundle(statement("LockManager", entry), how, []);
-      assert.ok(files.length <= most && files.every(isChunk), `${entry} loads ${files}`);
+      const files = await filesLoadedBy(entry, how);
+      assert.ok(files.length > 0 && files.length <= most && files.every(isChunk), `${entry} loads ${files}`);
     }
   });
 

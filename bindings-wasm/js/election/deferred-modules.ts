@@ -1,13 +1,14 @@
 // The WebAssembly modules that Node loads at the first election. A bundler leaves them out of a program without
-// elections, but Node would load them at every start. node-chunks.mjs writes the calls of `deferModule`.
+// elections, but Node would load them at every start. node-chunks.mjs writes the calls of `withDeferredModules`.
 
 const loaders: (() => Promise<unknown>)[] = [];
 let loading: Promise<void> | undefined;
 let hasCompleteModule = false;
 
-/** @internal */
-export function deferModule(load: () => Promise<unknown>): void {
-  loaders.push(load);
+/** Adds the loaders of an entry point's modules, and returns its class `Election` unchanged. @internal */
+export function withDeferredModules<T>(Election: T, modules: typeof loaders): T {
+  loaders.push(...modules);
+  return Election;
 }
 
 /** Call it once the complete module is provided, which makes the others unnecessary. @internal */
