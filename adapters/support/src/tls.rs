@@ -70,16 +70,6 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Reads the CA, client certificate and key that an address names.
-    ///
-    /// # Errors
-    ///
-    /// [`ConnectError::Invalid`] if a file cannot be read.
-    pub fn from_files(files: &TlsFiles) -> Result<Self, ConnectError> {
-        let (ca, identity) = read(files.ca_file().as_ref(), files.identity_files()?.as_ref())?;
-        Ok(Self { ca, identity, ..Self::default() })
-    }
-
     /// Sets what is checked in the server's certificate.
     #[must_use]
     pub fn with_verify(self, verify: Verify) -> Self {

@@ -19,7 +19,7 @@ pub mod silence;
 mod tables;
 
 pub use channel::{Channel, Datum, Response, Rows, run};
-pub use connect::{connect_in_time, reconnect_error};
+pub use connect::reconnect_error;
 pub use error::{ServerError, connection_lost, from_dialect_error, unknown_state};
 pub use lease::{LeaseBackend, LeaseStore};
 pub use lock_task::LockSession;
@@ -28,10 +28,6 @@ pub use session_lock::{SessionLockBackend, SessionLockStore};
 pub use session_pool::{SessionConnector, SessionPool};
 pub use shared::{ReaderStore, SharedView};
 pub use tables::{PrunedBatch, TableService, Tables};
-
-// Released names.
-#[doc(hidden)]
-pub use self::from_dialect_error as of_trouble;
 
 /// The idle time after which a connection is pinged, unless its server needs a shorter one.
 pub const PING_INTERVAL: std::time::Duration = silence::PING_INTERVAL;
