@@ -10,7 +10,7 @@ use kube_client::{
     config::AuthInfo,
 };
 use rustls::ClientConfig;
-use tenure_store::{ErrorKind, StoreError};
+use tenure_store::{ErrorKind, FileText, StoreError};
 use tenure_support::{blocking_pool::spawn_blocking, http::Validity, server_text, tls};
 use tokio::runtime::Handle;
 use tower::{BoxError, Layer as _, ServiceExt as _, service_fn};
@@ -74,12 +74,13 @@ impl PartialEq for Login {
 }
 
 /// Reads and trims the token file, because `kube` would send its line ending too. A file that
-/// cannot be read is left for `kube` to report.
+/// cannot be read or decoded is left for `kube` to report.
 fn read_token_file(user: &mut AuthInfo) {
     if user.token.is_none()
-        && let Some(Ok(text)) = user.token_file.as_ref().map(fs::read_to_string)
+        && let Some(Ok(contents)) = user.token_file.as_ref().map(fs::read)
+        && let FileText { text, is_malformed: false, .. } = FileText::decode(&contents)
     {
-        user.token = Some(text.trim_start_matches('\u{feff}').trim().into());
+        user.token = Some(text.trim().into());
     }
 }
 
@@ -137,4 +138,27 @@ fn kube_error(error: Error) -> StoreError {
 fn login_error(cause: &str) -> StoreError {
     StoreError::refused(format!("cannot get Kubernetes credentials: {}", server_text(cause, [])))
         .with_kind(ErrorKind::Authentication)
+}
+
+#[cfg(test)]
+mod tests {
+    use secrecy::ExposeSecret as _;
+
+    use super::*;
+
+    fn token(contents: &[u8]) -> Option<String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, contents).unwrap();
+        let token_file = Some(file.path().display().to_string());
+        let mut user = AuthInfo { token_file, ..AuthInfo::default() };
+        read_token_file(&mut user);
+        user.token.map(|token| token.expose_secret().into())
+    }
+
+    #[test]
+    fn a_token_is_the_same_however_it_was_saved_and_is_never_repaired() {
+        assert_eq!(token(b"\xef\xbb\xbfab\r\n").unwrap(), "ab");
+        assert_eq!(token(b"\xff\xfea\0b\0\r\0\n\0").unwrap(), "ab");
+        assert_eq!(token(b"a\xe4b\n"), None);
+    }
 }

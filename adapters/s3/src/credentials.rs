@@ -160,6 +160,7 @@ impl Source {
         let region = settings.region().map_or_else(|| self.region.clone(), |it| it.value);
         let source = settings.get("source_profile").map(|setting| setting.origin.clone());
         let roles = role::follow_chain(&mut settings).map_err(invalid)?;
+        settings.require_intact_key().map_err(invalid)?;
         remove_sso_of_process(&mut settings);
 
         let mut unusable = unusable_login(&settings);

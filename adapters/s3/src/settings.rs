@@ -80,6 +80,18 @@ impl Settings {
         }
     }
 
+    /// Fails if invalid bytes in the selected profile's access key were replaced, which would make
+    /// it another key.
+    pub(crate) fn require_intact_key(&self) -> Result<(), String> {
+        let parts = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
+        for Setting { key, value, origin } in parts.iter().filter_map(|key| self.get(key)) {
+            if value.contains(char::REPLACEMENT_CHARACTER) {
+                return Err(format!("{origin}: {key} is not in UTF-8"));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns a setting of the selected profile.
     pub(crate) fn get(&self, key: &str) -> Option<&Setting> {
         let name = self.variables.get(PROFILE).unwrap_or("default");
@@ -164,4 +176,43 @@ fn resolve_token(section: &mut Section) {
 
 fn without_comment(value: &str) -> &str {
     value.split(['#', ';']).next().unwrap_or_default().trim()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the settings of a credentials file with these `contents`.
+    fn of_credentials(contents: &[u8]) -> Settings {
+        let sections = ini::parse("credentials".as_ref(), contents).unwrap();
+        Settings {
+            variables: Variables::of_process().with(PROFILE, Some("default")),
+            config: BTreeMap::new(),
+            credentials: BTreeMap::from_iter(sections),
+            searched: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_key_is_the_same_however_the_file_was_saved() {
+        let marked = "\u{feff}[default]\r\naws_secret_access_key = s\u{e4}\r\n";
+        let files: [Vec<u8>; _] = [
+            marked.into(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            // Joined to a file with a comment and another profile's key in Latin-1.
+            [b"# Z\xfcrich\n[other]\naws_secret_access_key = \xe4\n", marked.as_bytes()].concat(),
+        ];
+        for (index, contents) in files.iter().enumerate() {
+            let settings = of_credentials(contents);
+            assert_eq!(settings.get("aws_secret_access_key").unwrap().value, "s\u{e4}", "{index}");
+            assert_eq!(settings.require_intact_key(), Ok(()), "{index}");
+        }
+    }
+
+    #[test]
+    fn a_key_with_invalid_bytes_is_refused_by_its_line() {
+        let settings = of_credentials(b"[default]\naws_secret_access_key = s\xe4\n");
+        let expected = "credentials, line 2: aws_secret_access_key is not in UTF-8";
+        assert_eq!(settings.require_intact_key().unwrap_err(), expected);
+    }
 }

@@ -11,6 +11,7 @@ mod default_records;
 mod error;
 mod error_kind;
 mod fences;
+mod file_text;
 mod forward;
 mod guarantees;
 mod holder_info;
@@ -44,6 +45,8 @@ pub use default_records::{DefaultRecords, HolderRecord, RecordedGrant};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
 pub use fences::{Admitting, FenceError, Fences, Holder, period_fence, until_committed};
+#[doc(hidden)]
+pub use file_text::FileText;
 pub use guarantees::{
     Failover, Fairness, Fencing, Finding, Guarantees, Requirements, Sharing, Tenancy, Unmet,
 };
@@ -59,7 +62,6 @@ pub use prune::{Pruner, Pruning};
 pub use renewals::{Renewal, Renewals, Renewing};
 pub use rotating::Rotating;
 pub use secret::Secret;
-pub use secret_file::read_secret_file;
 pub use store::{Executing, Inspecting, Profile, Store};
 pub use tickets::{TicketScope, Tickets};
 pub use unanswered::Unanswered;
@@ -68,7 +70,3 @@ pub use url::TlsFile;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};
 #[doc(hidden)]
 pub use wait_progress::{HolderUse, WaitNeeds, WaitNews, WaitProgress};
-
-// Released names.
-#[doc(hidden)]
-pub use self::{LeaderFuture as Looking, LeaderRecord as Shown, NodeFuture as Asking};

@@ -5,6 +5,8 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use tenure_store::FileText;
+
 /// Looks up a variable. An empty one counts as unset.
 pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -99,7 +101,7 @@ impl OptionFiles {
         match contents {
             Ok(contents) => {
                 login.open.push(path.clone());
-                self.parse(&path, &String::from_utf8_lossy(&contents), login);
+                self.parse(&path, &FileText::decode(&contents).text, login);
                 login.open.pop();
             }
             Err(error) => login.skipped.push(format!("{}: {error}", path.display())),
@@ -109,7 +111,7 @@ impl OptionFiles {
     fn parse(&self, path: &Path, text: &str, login: &mut Login) {
         // Whether the current group is one of the client's. `None` outside any group.
         let mut applies = None;
-        for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+        for (line, number) in text.lines().zip(1..) {
             let line = line.trim_start();
             let origin = format!("{}, line {number}", path.display());
             if line.is_empty() || line.starts_with(['#', ';']) {
@@ -154,9 +156,18 @@ impl Login {
         if name.starts_with("us") && "user".starts_with(name) {
             self.user = Some(value);
         } else if name.starts_with("pas") && "password1".starts_with(name) {
-            self.origin = (!value.is_empty()).then(|| origin.into());
-            self.password = Some(value);
+            self.set_password(value, origin);
         }
+    }
+
+    fn set_password(&mut self, mut password: String, origin: &str) {
+        // With its invalid bytes replaced, it is another password. It still overrides earlier ones.
+        if password.contains(char::REPLACEMENT_CHARACTER) {
+            self.skipped.insert(0, format!("{origin}: the password is not in UTF-8"));
+            password.clear();
+        }
+        self.origin = (!password.is_empty()).then(|| origin.into());
+        self.password = Some(password);
     }
 }
 
@@ -235,7 +246,7 @@ mod tests {
     use super::*;
 
     /// Returns a home folder with this `.my.cnf`, and its files without the system's.
-    fn home(text: &str) -> (tempfile::TempDir, OptionFiles) {
+    fn home(text: impl AsRef<[u8]>) -> (tempfile::TempDir, OptionFiles) {
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join(".my.cnf"), text).unwrap();
         fs::write(home.path().join("my.cnf"), "[client]\nuser=shared").unwrap();
@@ -270,6 +281,27 @@ mod tests {
     }
 
     #[test]
+    fn a_password_is_the_same_however_the_file_was_saved() {
+        let marked = "\u{feff}[client]\r\npassword=p\u{e4}ss\r\n";
+        let files: [Vec<u8>; _] = [
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            [marked.as_bytes(), b"# Z\xfcrich\n"].concat(),
+        ];
+        for contents in files {
+            assert_eq!(home(contents).1.read().password.unwrap(), "p\u{e4}ss");
+        }
+    }
+
+    #[test]
+    fn a_password_with_invalid_bytes_is_not_used_and_its_line_is_named() {
+        let (_home, files) = home(b"[client]\npassword=earlier\npassword=p\xe4ss\n");
+        assert_eq!(files.read().password.unwrap(), "");
+
+        let explanation = files.explain(Some("shared"));
+        assert!(explanation.ends_with("line 3: the password is not in UTF-8"), "{explanation}");
+    }
+
+    #[test]
     fn values_are_those_of_the_client() {
         for (text, expected) in [
             (r#""a"b""#, r#"a"b"#),
@@ -280,7 +312,7 @@ mod tests {
             (r"a\#b", r"a\"),
             (r"a\x;b\s", r"a\x;b "),
         ] {
-            let login = home(&format!("[client]\npassword = {text}\n")).1.read();
+            let login = home(format!("[client]\npassword = {text}\n")).1.read();
             assert_eq!(login.password.unwrap(), expected, "{text}");
         }
     }

@@ -5,6 +5,8 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
+use tenure_store::FileText;
+
 use crate::environment::Environment;
 
 /// Longer files are not read.
@@ -34,7 +36,13 @@ impl PasswordFile {
         if !usable {
             return Self(Vec::new());
         }
-        Self(fs::read(path).unwrap_or_default())
+        Self::new(fs::read(path).unwrap_or_default())
+    }
+
+    /// PostgreSQL's passwords are bytes, so a file in an encoding such as Latin-1 stays as it is.
+    fn new(contents: Vec<u8>) -> Self {
+        let FileText { text, is_malformed, .. } = FileText::decode(&contents);
+        if is_malformed { Self(contents) } else { Self(text.into_owned().into()) }
     }
 
     /// Returns the password of the first line that matches. A socket also matches `localhost`.
@@ -91,4 +99,26 @@ fn is_private(file: &fs::Metadata) -> bool {
 #[cfg(not(unix))]
 const fn is_private(_: &fs::Metadata) -> bool {
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn password(contents: impl Into<Vec<u8>>) -> Vec<u8> {
+        PasswordFile::new(contents.into()).find("db", 5432, "app", "me").unwrap()
+    }
+
+    #[test]
+    fn a_password_is_the_same_however_the_file_was_saved() {
+        let marked = "\u{feff}db:*:*:me:p\u{e4}ss\r\n";
+        let utf16: Vec<_> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(password(marked), "p\u{e4}ss".as_bytes());
+        assert_eq!(password(utf16), "p\u{e4}ss".as_bytes());
+    }
+
+    #[test]
+    fn a_password_in_latin_1_keeps_its_bytes() {
+        assert_eq!(password(b"db:*:*:me:p\xe4ss\n"), b"p\xe4ss");
+    }
 }

@@ -1,8 +1,10 @@
 //! The syntax of the AWS files, which is that of Python's `configparser`.
 //!
-//! A byte order mark, repeated sections and keys, and keys above the first section are accepted too.
+//! Byte order marks, repeated sections and keys, and keys above the first section are accepted too.
 
 use std::{collections::HashSet, path::Path};
+
+use tenure_store::FileText;
 
 /// A key in lower case, and its value.
 #[derive(Clone)]
@@ -48,7 +50,7 @@ impl Section {
 
 /// Returns the headers and their sections in order. Of two with the same header, the first counts.
 pub(super) fn parse(path: &Path, contents: &[u8]) -> Result<Vec<(String, Section)>, String> {
-    let text = String::from_utf8_lossy(contents).replace("\r\n", "\n");
+    let text = FileText::decode(contents).text.replace("\r\n", "\n");
     let mut sections = split(path, &text)?;
     let mut seen = HashSet::new();
     sections.retain(|(header, _)| seen.insert(header.clone()));
@@ -72,6 +74,7 @@ fn split(path: &Path, text: &str) -> Result<Vec<(String, Section)>, String> {
     let mut key_indent = 0;
     for (line, number) in text.split(['\n', '\r']).zip(1..) {
         let origin = format!("{}, line {number}", path.display());
+        // Each file that was joined into this one may start with a byte order mark.
         let line = line.trim_start_matches('\u{feff}');
         let indent = line.chars().take_while(|c| c.is_whitespace()).count();
         let line = line.trim();

@@ -13,7 +13,7 @@ use rustls::{
     },
     sign::CertifiedKey,
 };
-use tenure_store::{ConnectError, TlsFile};
+use tenure_store::{ConnectError, FileText, TlsFile};
 use x509_cert::der::{
     AnyRef, Decode as _, Reader as _, SliceReader, Tag, TagNumber, Tagged as _,
     oid::db::rfc5280::{ANY_EXTENDED_KEY_USAGE, ID_KP_SERVER_AUTH},
@@ -176,15 +176,7 @@ impl Contents {
 
     /// Returns the text in the form that the parser knows.
     fn text(&self) -> String {
-        let utf16 = |unit: fn([u8; 2]) -> u16| {
-            let units: Vec<_> = self.bytes.as_chunks().0.iter().copied().map(unit).collect();
-            String::from_utf16_lossy(&units)
-        };
-        let text = match *self.bytes {
-            [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-            [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-            _ => String::from_utf8_lossy(&self.bytes).into_owned(),
-        };
+        let text = FileText::decode(&self.bytes).text;
         // Each file that was joined into a bundle may start with a mark, and lack its last line end.
         text.replace('\u{feff}', "\n")
             .replace("----------BEGIN ", "-----\n-----BEGIN ")
