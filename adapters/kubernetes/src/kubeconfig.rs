@@ -2,14 +2,14 @@
 //! functions block.
 
 use std::{
-    env, fs, io,
+    env, fs,
     path::{self, Path, PathBuf},
 };
 
 use kube_client::config::{Kubeconfig, KubeconfigError};
 use serde_json::Value;
-use serde_saphyr::{Options, options::DuplicateKeyPolicy};
-use tenure_store::ConnectError;
+use serde_saphyr::options::DuplicateKeyPolicy;
+use tenure_store::{ConnectError, FileText};
 use tenure_support::server_text;
 
 /// The settings whose values are paths.
@@ -28,7 +28,7 @@ pub(crate) fn read_default() -> Result<Kubeconfig, ConnectError> {
         paths.retain(|path| path.try_exists().unwrap_or(true));
     }
     paths.iter().try_fold(Kubeconfig::default(), |merged, path| {
-        merged.merge(read(path)?).map_err(|error| unusable_file(path, &error))
+        merged.merge(read(path)?).map_err(|error| unusable_file(path, &cause(&error)))
     })
 }
 
@@ -38,7 +38,11 @@ pub(crate) fn default_path() -> Option<PathBuf> {
 
 /// Reads one kubeconfig.
 pub(crate) fn read(path: &Path) -> Result<Kubeconfig, ConnectError> {
-    parse(path).map_err(|error| unusable_file(path, &error))
+    let contents = fs::read(path)
+        .map_err(|error| unusable_file(path, &format!("failed to read it: {error}")))?;
+    let absolute = path::absolute(path).unwrap_or_else(|_| path.into());
+    let folder = absolute.parent().unwrap_or(&absolute);
+    parse(&contents, folder).map_err(|cause| unusable_file(path, &cause))
 }
 
 /// Converts an error that belongs to no single file.
@@ -46,45 +50,47 @@ pub(crate) fn unusable(error: KubeconfigError) -> ConnectError {
     ConnectError::Invalid(format!("cannot use the kubeconfig: {}", cause(&error)))
 }
 
-/// Converts an error of the file at `path`.
-fn unusable_file(path: &Path, error: &KubeconfigError) -> ConnectError {
+fn unusable_file(path: &Path, cause: &str) -> ConnectError {
     let file = server_text(&path.display().to_string(), []);
-    let cause = match malformed_line(path, error) {
-        Some(line) => format!("it is malformed at line {line}"),
-        None => cause(error),
-    };
     ConnectError::Invalid(format!("cannot use the kubeconfig {file}: {cause}"))
 }
 
 fn cause(error: &KubeconfigError) -> String {
-    if let KubeconfigError::Parse(_) = error {
-        // The parser quotes the file, which has secrets.
-        "it is malformed".into()
-    } else if let KubeconfigError::ReadConfig(error, _) = error {
-        format!("failed to read it: {error}")
-    } else {
-        server_text(&error.to_string(), [])
+    server_text(&error.to_string(), [])
+}
+
+/// Parses each YAML document without types, normalises it, and merges the documents. A parser's
+/// error is never passed on, because it quotes the file, which has secrets.
+fn parse(contents: &[u8], folder: &Path) -> Result<Kubeconfig, String> {
+    let FileText { text, is_malformed, .. } = FileText::decode(contents);
+    if is_malformed {
+        let mut lines = (1..).zip(text.lines());
+        let damaged = lines.find(|(_, line)| line.contains(char::REPLACEMENT_CHARACTER));
+        return Err(malformed(damaged.map(|(number, _)| number)));
+    }
+
+    let options = serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins };
+    let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(&text, options)
+        .map_err(|error| malformed(line_of_syntax_error(&text, &error)))?;
+
+    let mut merged = Kubeconfig::default();
+    for mut document in documents {
+        normalise_document(&mut document, folder);
+        let next =
+            serde_json::from_value(document).map_err(|_| malformed(line_of_wrong_type(&text)))?;
+        merged = merged.merge(next).map_err(|error| cause(&error))?;
+    }
+    Ok(merged)
+}
+
+fn malformed(line: Option<u64>) -> String {
+    match line {
+        Some(line) => format!("it is malformed at line {line}"),
+        None => "it is malformed".into(),
     }
 }
 
-/// Returns the number of the line that has caused `error`, if there is one.
-fn malformed_line(path: &Path, error: &KubeconfigError) -> Option<u64> {
-    if let KubeconfigError::ReadConfig(error, _) = error
-        && error.kind() == io::ErrorKind::InvalidData
-    {
-        return first_line_without_utf8(&read_again(path)?);
-    }
-    let KubeconfigError::Parse(strict) = error else { return None };
-
-    let line =
-        read_again(path).and_then(|bytes| line_of_syntax_error(str::from_utf8(&bytes).ok()?));
-    line.or_else(|| Some(strict.location()?.line()))
-}
-
-/// Parses `text` again, because `kube` may have stopped at a repeated key, which is no fault.
-fn line_of_syntax_error(text: &str) -> Option<u64> {
-    let syntax = serde_saphyr::from_multiple_with_options::<Value>(text, last_key_wins());
-    let error = syntax.err()?;
+fn line_of_syntax_error(text: &str, error: &serde_saphyr::Error) -> Option<u64> {
     let line = error.location()?.line();
 
     // For a line that is indented with a tab, the parser names the value before it.
@@ -96,26 +102,19 @@ fn line_of_syntax_error(text: &str) -> Option<u64> {
     Some(line)
 }
 
-fn first_line_without_utf8(bytes: &[u8]) -> Option<u64> {
-    let mut lines = (1..).zip(bytes.split(|byte| *byte == b'\n'));
-    lines.find(|(_, line)| str::from_utf8(line).is_err()).map(|(number, _)| number)
+/// Untyped values have no positions, so this checks `text` itself against the types.
+fn line_of_wrong_type(text: &str) -> Option<u64> {
+    // With `no_schema`, a number without quotes is not a string, as to `kubectl`.
+    let options =
+        serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins, no_schema: true };
+    let error = serde_saphyr::from_multiple_with_options::<Kubeconfig>(text, options).err()?;
+    Some(error.location()?.line())
 }
 
-/// Converts a kubeconfig to untyped JSON, normalises that, and converts it back. If that fails, the
-/// result of `kube`'s own strict parser is returned.
-fn parse(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-    let absolute = path::absolute(path).unwrap_or_else(|_| path.into());
-    let folder = absolute.parent().unwrap_or(&absolute);
-    let strict = Kubeconfig::read_from(&absolute);
-    let untyped = match &strict {
-        Ok(kubeconfig) => serde_json::to_value(kubeconfig).ok(),
-        Err(_) => read_untyped(&absolute),
-    };
-    let Some(mut all) = untyped else { return strict };
-
-    normalise(&mut all, folder);
+fn normalise_document(document: &mut Value, folder: &Path) {
+    normalise(document, folder);
     for (list, key) in [("clusters", "cluster"), ("users", "user"), ("contexts", "context")] {
-        let entries = all.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        let entries = document.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for section in entries.filter_map(|entry| entry.get_mut(key)) {
             normalise(section, folder);
             // `kube` requires the key `cluster` even in an unused context.
@@ -126,22 +125,6 @@ fn parse(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
             }
         }
     }
-    serde_json::from_value(all).or(strict)
-}
-
-/// Reads a file that `kube` has refused.
-fn read_untyped(path: &Path) -> Option<Value> {
-    let text = String::from_utf8(read_again(path)?).ok()?;
-    serde_saphyr::from_str_with_options(&text, last_key_wins()).ok()
-}
-
-/// Returns the bytes at `path`, unless that is a pipe, which can be read only once.
-fn read_again(path: &Path) -> Option<Vec<u8>> {
-    if path.is_file() { fs::read(path).ok() } else { None }
-}
-
-fn last_key_wins() -> Options {
-    serde_saphyr::options! { duplicate_keys: DuplicateKeyPolicy::LastWins }
 }
 
 /// Removes empty settings, joins the lines of Base64, and resolves paths against `folder`.
@@ -175,10 +158,82 @@ fn normalise(section: &mut Value, folder: &Path) {
 mod tests {
     use serde_json::json;
 
+    use super::*;
+
+    /// A kubeconfig in the form that `kubectl` writes.
+    const WRITTEN: &str = "\
+apiVersion: v1
+clusters:
+- cluster:
+    extensions:
+    - extension:
+        port: 1
+      name: cluster_info
+    insecure-skip-tls-verify: true
+    server: https://127.0.0.1:6443
+  name: arn:aws:eks:eu-west-1:012345678901:cluster/a
+contexts:
+- context:
+    cluster: infinity
+    namespace: \"2024\"
+    user: nan
+  name: inf
+current-context: inf
+kind: Config
+preferences: {}
+users:
+- name: nan
+  user:
+    exec:
+      args:
+      - --port
+      - \"0080\"
+      command: aws
+      env: null
+      interactiveMode: IfAvailable
+      provideClusterInfo: false
+    token: 0123e456ab
+";
+
+    fn settings(contents: impl AsRef<[u8]>) -> Result<Value, String> {
+        parse(contents.as_ref(), "/folder".as_ref()).map(|it| serde_json::to_value(it).unwrap())
+    }
+
+    #[test]
+    fn the_settings_are_those_of_kube_however_the_file_was_saved() {
+        let marked = format!("\u{feff}{}", WRITTEN.replace('\n', "\r\n"));
+        let files: [Vec<u8>; _] = [
+            WRITTEN.into(),
+            WRITTEN.replace("\nusers:", "\n---\nusers:").into(),
+            format!("---\n{WRITTEN}---\n# The end\n").into(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            marked.into(),
+        ];
+        let expected = serde_json::to_value(Kubeconfig::from_yaml(WRITTEN).unwrap()).unwrap();
+        for (index, contents) in files.iter().enumerate() {
+            assert_eq!(settings(contents).as_ref(), Ok(&expected), "{index}");
+        }
+    }
+
+    #[test]
+    fn a_file_without_settings_is_valid() {
+        let expected = serde_json::to_value(Kubeconfig::default()).unwrap();
+        for text in ["", "\n", "# Nothing\n", "clusters: null\nusers:\n"] {
+            assert_eq!(settings(text).as_ref(), Ok(&expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_number_does_not_become_another_password() {
+        let text = "users:\n- name: a\n  user:\n    password: 1.50\n";
+        assert_eq!(settings(text).unwrap_err(), "it is malformed at line 4");
+    }
+
     #[test]
     fn an_empty_password_is_kept() {
         let mut user = json!({"username": "me", "password": "", "token": ""});
-        super::normalise(&mut user, "/folder".as_ref());
+        normalise(&mut user, "/folder".as_ref());
         assert_eq!(user, json!({"username": "me", "password": ""}));
     }
 }
