@@ -1,6 +1,8 @@
 //! The tests of the command that need no server, in one binary.
 
 mod compatibility;
+#[cfg(feature = "servers")]
+mod connect_timeout;
 mod elect;
 mod ending;
 mod look;

@@ -19,16 +19,17 @@ const SELECTORS: &str = "comp restype snapshot versionid container containername
                          http https";
 
 /// Removes `connect_timeout` from `url`, because the rest of the query is sent as it is written.
-pub(crate) fn split_connect_timeout(url: Secret) -> (Secret, Duration) {
+pub(crate) fn split_connect_timeout(url: Secret) -> Result<(Secret, Duration), ConnectError> {
     let Some((base, query)) = url.expose().split_once('?') else {
-        return (url, connecting::TIMEOUT);
+        return Ok((url, connecting::TIMEOUT));
     };
     let (timeouts, rest): (Vec<_>, Vec<_>) =
         query.split('&').partition(|option| option.starts_with("connect_timeout="));
-    let parsed = StoreUrl::parse(&format!("azure://account?{}", timeouts.join("&"))).ok();
-    let limit = parsed.and_then(|mut parsed| connecting::take_timeout(parsed.options()).ok());
+    let mut parsed = StoreUrl::parse(&format!("azure://account?{}", timeouts.join("&")))
+        .map_err(|error| error.for_store("Azure Storage", "connect_timeout=SECONDS"))?;
+    let limit = connecting::take_timeout(parsed.options())?;
     let url = if rest.is_empty() { base.into() } else { format!("{base}?{}", rest.join("&")) };
-    (Secret::new(url), limit.unwrap_or(connecting::TIMEOUT))
+    Ok((Secret::new(url), limit))
 }
 
 /// Checks that the query is a signature and has none of the [`SELECTORS`]. Returns a warning for

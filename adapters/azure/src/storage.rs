@@ -20,10 +20,6 @@ use crate::{
     sas,
 };
 
-// Released names.
-#[doc(hidden)]
-pub use self::ServiceRequest as Asked;
-
 /// The scope for which Entra tokens are requested.
 const SCOPE: &str = "https://storage.azure.com/.default";
 
@@ -137,7 +133,7 @@ impl Account {
             Service::Table => ("azure-table", "table.core.windows.net"),
         };
         let (url, password_file) = StoreAddress::resolve_rotating(scheme, url)?;
-        let (mut url, connect_timeout) = sas::split_connect_timeout(url);
+        let (mut url, connect_timeout) = sas::split_connect_timeout(url)?;
         // The environment is used only if the caller gave no credentials. Its key takes precedence.
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
         let has_credentials = identity.is_some() || url.expose().contains(['@', '?']);

@@ -82,8 +82,7 @@ impl Address {
         }
 
         let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
-        let connect_timeout =
-            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        let connect_timeout = connecting::take_timeout(url.options())?;
         url.options()
             .refuse_rest("cacert, cert, key, password_file, connect_timeout")
             .map_err(invalid)?;

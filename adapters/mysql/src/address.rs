@@ -72,8 +72,7 @@ impl Address {
         let socket =
             url.options().take("socket").map(|path| expand_home(path).display().to_string());
         let cleartext = url.options().take("enable-cleartext-plugin");
-        let connect_timeout =
-            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        let connect_timeout = connecting::take_timeout(url.options())?;
         url.options().refuse_rest(
             "ssl-mode, ssl-ca, ssl-cert, ssl-key, enable-cleartext-plugin, socket, connect_timeout \
              and password_file",

@@ -86,7 +86,7 @@ impl Url {
         let config = url_options::tls_config(options, tls || sentinel_tls, &mut findings)?;
 
         // Build the addresses of the Sentinels, if any, and of the servers.
-        let connect_timeout = connecting::take_timeout(options).unwrap_or(connecting::TIMEOUT);
+        let connect_timeout = connecting::take_timeout(options)?;
         let mut sentinels = Vec::new();
         if form == Form::Sentinel {
             let (login, second_login) = url_options::sentinel_logins(options, &login)?;

@@ -43,8 +43,7 @@ impl Address {
         if !["sqlserver", "sqlserver+applock"].contains(&url.scheme()) {
             return Err(invalid(UrlError::Scheme));
         }
-        let connect_timeout =
-            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        let connect_timeout = connecting::take_timeout(url.options())?;
         let (encryption, certificate) = encryption(url.options())?;
 
         let [host] = url.hosts() else { return Err(invalid("it must name exactly one host")) };

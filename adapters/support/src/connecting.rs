@@ -20,11 +20,11 @@ const HEDGE_INTERVAL: Duration = Duration::from_millis(4_500);
 const HEDGE_RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Takes the option `connect_timeout`: seconds, or a number with `s` or `ms`. As in libpq, zero or
-/// less means no limit.
+/// less means no limit. An empty value, as from an unset variable, means [`TIMEOUT`].
 ///
 /// # Errors
 ///
-/// The value is malformed. A store whose released versions accept any value uses [`TIMEOUT`] then.
+/// [`ConnectError::Invalid`] if the value is malformed.
 pub fn take_timeout(options: &mut UrlOptions) -> Result<Duration, ConnectError> {
     let Some(text) = options.take("connect_timeout").filter(|text| !text.is_empty()) else {
         return Ok(TIMEOUT);
@@ -39,7 +39,9 @@ pub fn take_timeout(options: &mut UrlOptions) -> Result<Duration, ConnectError> 
             Ok(Duration::from_secs_f64(UNLIMITED.as_secs_f64().min(number / per_second)))
         }
         None => Err(ConnectError::Invalid(
-            "`connect_timeout` has an unsupported value: write a number of seconds".into(),
+            "the option `connect_timeout` is malformed: write a number of seconds, or a number with \
+             s or ms, as in 30, 30s or 500ms"
+                .into(),
         )),
     }
 }

@@ -79,8 +79,7 @@ impl Address {
         };
         let tick = take_tick(&mut url)?;
         let files = TlsFiles::take(url.options(), ["ca", "cert", "key"]);
-        let connect_timeout =
-            connecting::take_timeout(url.options()).unwrap_or(connecting::TIMEOUT);
+        let connect_timeout = connecting::take_timeout(url.options())?;
         url.options()
             .refuse_rest(
                 "layout, auth, acl, tickTime, ca, cert, key, password_file, connect_timeout",
