@@ -2,6 +2,15 @@
 
 use std::time::{Duration, SystemTime};
 
+use jiff::{
+    civil::{self, DateTime},
+    fmt::temporal::{DateTimePrinter, Pieces},
+    tz::Offset,
+};
+
+/// Times are counted from this in UTC, because `jiff`'s `Timestamp` ends a day before [`LAST`].
+const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+
 /// The last second that RFC 3339 can express.
 const LAST: Duration = Duration::from_secs(253_402_300_799);
 
@@ -15,7 +24,7 @@ pub(crate) fn now() -> SystemTime {
 
 /// Reads an RFC 3339 time, or Unix seconds. These need an `@` if they look like a compact date.
 pub(crate) fn parse(text: &str) -> Result<SystemTime, String> {
-    let text = text.trim().to_ascii_uppercase();
+    let text = text.trim();
     let refusal = |cause: &str| Err(format!("{cause}: {EXPECTED}"));
     // YYYYMMDD, YYYYMMDDhhmm and YYYYMMDDhhmmss.
     if matches!(text.len(), 8 | 12 | 14) && text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -26,49 +35,35 @@ pub(crate) fn parse(text: &str) -> Result<SystemTime, String> {
             return refusal("this is too large for Unix seconds, and may be milliseconds");
         }
         Ok(seconds) => SystemTime::UNIX_EPOCH.checked_add(seconds),
-        Err(_) => with_zone(&text),
+        Err(_) => with_offset(text),
     };
     time.ok_or_else(|| EXPECTED.to_owned())
 }
 
 /// Writes `2030-01-31T03:00:00Z`.
 pub(crate) fn in_seconds(time: SystemTime) -> String {
-    humantime::format_rfc3339_seconds(printable(time)).to_string()
+    with_decimals(time, 0)
 }
 
 /// Writes `2030-01-31T03:00:00.000Z`.
 pub(crate) fn in_millis(time: SystemTime) -> String {
-    humantime::format_rfc3339_millis(printable(time)).to_string()
+    with_decimals(time, 3)
 }
 
-/// Clamps `time` to the range that can be formatted without a panic. A time from the store can be
-/// anything.
-fn printable(time: SystemTime) -> SystemTime {
-    time.clamp(SystemTime::UNIX_EPOCH, SystemTime::UNIX_EPOCH + LAST)
+/// Writes `time`, clamped to the years 1970 to 9999. A time from the store can be anything.
+fn with_decimals(time: SystemTime, decimals: u8) -> String {
+    let elapsed = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let utc = EPOCH.saturating_add(elapsed.min(LAST));
+    DateTimePrinter::new().precision(Some(decimals)).datetime_to_string(&utc) + "Z"
 }
 
-/// Reads an RFC 3339 time whose zone is `Z`, `UTC` or an offset.
-fn with_zone(text: &str) -> Option<SystemTime> {
-    let as_utc = |local: &str| {
-        let local = local.trim_end();
-        let seconds = if local.len() == "2030-01-31T03:00".len() { ":00" } else { "" };
-        humantime::parse_rfc3339_weak(&format!("{local}{seconds}")).ok()
-    };
-    if let Some(local) = text.strip_suffix('Z').or_else(|| text.strip_suffix("UTC")) {
-        return as_utc(local);
-    }
-
-    let (local, zone) = text.split_at(text.rfind(['+', '-'])?);
-    let digits = zone.get(1..)?.replace(':', "");
-    let (hours, minutes) = digits.split_at_checked(2)?;
-    let hours: u64 = hours.parse().ok().filter(|&hours| hours < 24)?;
-    let minutes: u64 = if minutes.is_empty() { 0 } else { minutes.parse().ok()? };
-    if minutes >= 60 {
-        return None;
-    }
-    let offset = Duration::from_secs(hours * 3600 + minutes * 60);
-    let local = as_utc(local)?;
-    if zone.starts_with('+') { local.checked_sub(offset) } else { local.checked_add(offset) }
+/// Reads an RFC 3339 time, from 1970 on.
+fn with_offset(text: &str) -> Option<SystemTime> {
+    let pieces = Pieces::parse(text).ok()?;
+    let local = pieces.date().to_datetime(pieces.time()?);
+    let offset = pieces.to_numeric_offset()?.duration_since(Offset::UTC);
+    let elapsed = local.duration_since(EPOCH) - offset;
+    SystemTime::UNIX_EPOCH.checked_add(elapsed.try_into().ok()?)
 }
 
 #[cfg(test)]
@@ -83,9 +78,10 @@ mod tests {
             "2030-01-31T03:00:00Z",
             "2030-01-31t03:00:00.000z",
             "2030-01-31T03:00Z",
-            "2030-01-31 03:00:00 UTC",
+            "2030-01-31T03:00:00.000Z",
+            "2030-01-31T04:00:00+01:00",
             "2030-01-31 04:00:00+01:00",
-            "2030-01-31 08:30:00 +0530",
+            "2030-01-31 08:30:00+0530",
             "2030-01-30T22:00:00-05",
         ] {
             assert_eq!(
@@ -118,5 +114,18 @@ mod tests {
     fn any_time_can_be_printed() {
         let far = SystemTime::UNIX_EPOCH + Duration::from_millis(u64::MAX);
         assert_eq!(in_seconds(far), "9999-12-31T23:59:59Z");
+        assert_eq!(parse("9999-12-31T23:59:59Z"), Ok(SystemTime::UNIX_EPOCH + LAST));
+
+        let early = SystemTime::UNIX_EPOCH - Duration::from_secs(1);
+        assert_eq!(in_millis(early), "1970-01-01T00:00:00.000Z");
+        assert_eq!(parse("1970-01-01T00:00:00Z"), Ok(SystemTime::UNIX_EPOCH));
+        assert!(parse("1969-12-31T23:59:59Z").is_err());
+    }
+
+    #[test]
+    fn decimals_are_cut_and_not_rounded() {
+        let time = parse("2030-01-31T02:59:59.9999Z").unwrap();
+        assert_eq!(in_seconds(time), "2030-01-31T02:59:59Z");
+        assert_eq!(in_millis(time), "2030-01-31T02:59:59.999Z");
     }
 }

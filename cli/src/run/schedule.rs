@@ -14,13 +14,10 @@ use super::report::{REPAIR, Report};
 use crate::{
     args,
     calendar::{self, Calendar},
-    duration::humanize,
+    duration::{MONTH, humanize},
     exit::{self, Failure},
     timestamp, variables,
 };
-
-/// The seconds of the duration `1month`.
-const MONTH: u64 = 2_630_016;
 
 /// The schedule of one run.
 pub(super) struct Schedule {
@@ -179,7 +176,7 @@ fn warn_without_period(due: Option<SystemTime>, at_least: Option<Duration>, repo
             "warning: --due is ignored without --schedule or --once-per"
         });
     }
-    if at_least.is_some_and(|it| it.as_secs().is_multiple_of(MONTH) && it.as_secs() > 0) {
+    if at_least.is_some_and(|it| it.as_secs().is_multiple_of(MONTH.as_secs()) && it.as_secs() > 0) {
         report.advice(
             "warning: --at-least counts a month as 30.44 days, so it skips a monthly job \
              after every shorter month: use --schedule, as in --schedule '0 3 1 * *'",
