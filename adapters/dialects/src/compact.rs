@@ -67,57 +67,13 @@ pub(crate) const fn as_text(bytes: &[u8]) -> &str {
 /// Returns the hexadecimal SHA-1 (RFC 3174) by which Redis knows a script.
 #[cfg(any(test, target_family = "wasm", target_os = "none"))]
 pub(crate) const fn sha1(text: &str) -> [u8; 40] {
-    let text = text.as_bytes();
-    // The padding is the byte 0x80, zeros, and the length in bits as 8 bytes.
-    let padded = (text.len() + 9).next_multiple_of(64);
-    let mut state: [u32; 5] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476, 0xc3d2_e1f0];
-    let mut at = 0;
-    while at < padded {
-        // Read the next block of 64 bytes into the first 16 words.
-        let mut words = [0_u32; 80];
-        let end = at + 64;
-        while at < end {
-            let byte = match (at.checked_sub(text.len()), padded - at) {
-                (None, _) => text[at],
-                (Some(0), _) => 0x80,
-                (_, left @ ..=8) => (text.len() as u64 * 8).to_le_bytes()[left - 1],
-                _ => 0,
-            };
-            words[at % 64 / 4] = words[at % 64 / 4] << 8 | byte as u32;
-            at += 1;
-        }
-
-        // Run the 80 rounds, and extend the words as they are needed.
-        let [mut a, mut b, mut c, mut d, mut e] = state;
-        let mut t = 0;
-        while t < 80 {
-            if t >= 16 {
-                words[t] =
-                    (words[t - 3] ^ words[t - 8] ^ words[t - 14] ^ words[t - 16]).rotate_left(1);
-            }
-            let mixed = match t / 20 {
-                0 => (b & c | !b & d).wrapping_add(0x5a82_7999),
-                1 => (b ^ c ^ d).wrapping_add(0x6ed9_eba1),
-                2 => (b & c | b & d | c & d).wrapping_add(0x8f1b_bcdc),
-                _ => (b ^ c ^ d).wrapping_add(0xca62_c1d6),
-            };
-            let next = a.rotate_left(5).wrapping_add(mixed).wrapping_add(e).wrapping_add(words[t]);
-            (a, b, c, d, e) = (next, a, b.rotate_left(30), c, d);
-            t += 1;
-        }
-
-        let mut index = 0;
-        while index < 5 {
-            state[index] = state[index].wrapping_add([a, b, c, d, e][index]);
-            index += 1;
-        }
-    }
-
-    // Write the five words of the state as eight hexadecimal digits each.
+    let digest = const_sha1::sha1(text.as_bytes()).as_bytes();
     let mut hex = [0; 40];
     let mut digit = 0;
     while digit < 40 {
-        hex[digit] = b"0123456789abcdef"[(state[digit / 8] >> (28 - digit % 8 * 4)) as usize % 16];
+        let byte = digest[digit / 2];
+        let nibble = if digit % 2 == 0 { byte >> 4 } else { byte & 15 };
+        hex[digit] = b"0123456789abcdef"[nibble as usize];
         digit += 1;
     }
     hex

@@ -4,6 +4,8 @@
 //! between braces, modulo 16384. A key without a tag is hashed as a whole. To put its own keys in a
 //! lock's slot, Tenure computes a tag for that slot.
 
+use crc::{CRC_16_XMODEM, Crc, NoTable};
+
 use super::Arg;
 
 /// The prefix of Tenure's own keys. Lock names must not start with it; see [`is_reserved`].
@@ -147,16 +149,10 @@ const fn find(wanted: u8, mut text: &[u8]) -> Option<usize> {
     None
 }
 
-/// Computes CRC-16/XMODEM (polynomial x^16 + x^12 + x^5 + 1) one byte at a time, without a table.
-const fn crc16(mut text: &[u8]) -> u16 {
-    let mut crc = 0_u16;
-    while let [byte, rest @ ..] = text {
-        let high = crc >> 8 ^ *byte as u16;
-        let quotient = high ^ high >> 4;
-        crc = crc << 8 ^ quotient << 12 ^ quotient << 5 ^ quotient;
-        text = rest;
-    }
-    crc
+/// Uses no table, which would take 512 bytes of a firmware's flash.
+const fn crc16(text: &[u8]) -> u16 {
+    const XMODEM: Crc<u16, NoTable> = Crc::<u16, NoTable>::new(&CRC_16_XMODEM);
+    XMODEM.checksum(text)
 }
 
 #[cfg(test)]

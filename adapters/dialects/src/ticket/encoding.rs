@@ -1,14 +1,16 @@
 //! Encodes and decodes a ticket's fields, with a CRC-32 checksum, as URL-safe Base64.
 
+use crc::{CRC_32_ISO_HDLC, Crc, Digest, NoTable};
+
 const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// The reflected polynomial of CRC-32, as in zlib.
-const CRC_POLYNOMIAL: u32 = 0xedb8_8320;
+/// The CRC-32 of zlib. A table would add 1 KiB to the WebAssembly download.
+const CRC: Crc<u32, NoTable> = Crc::<u32, NoTable>::new(&CRC_32_ISO_HDLC);
 
 /// Writes fields as text.
 pub(super) struct Encoder<'w> {
     write: &'w mut dyn FnMut(char),
-    crc: u32,
+    crc: Digest<'static, u32, NoTable>,
     /// Pending output: its lowest `count` bits have not been written yet.
     bits: u32,
     count: u32,
@@ -16,11 +18,11 @@ pub(super) struct Encoder<'w> {
 
 impl<'w> Encoder<'w> {
     pub(super) fn new(write: &'w mut dyn FnMut(char)) -> Self {
-        Self { write, crc: 0, bits: 0, count: 0 }
+        Self { write, crc: CRC.digest(), bits: 0, count: 0 }
     }
 
     pub(super) fn bytes(&mut self, bytes: &[u8]) {
-        self.crc = crc32(self.crc, bytes);
+        self.crc.update(bytes);
         for &byte in bytes {
             self.push(byte, 8);
         }
@@ -42,7 +44,8 @@ impl<'w> Encoder<'w> {
 
     /// Appends the checksum, and fills the last digit with zeros.
     pub(super) fn finish(mut self) {
-        self.bytes(&self.crc.to_le_bytes());
+        let checksum = self.crc.clone().finalize();
+        self.bytes(&checksum.to_le_bytes());
         // Five zero bits complete a partial digit, and are too few to start a new one.
         self.push(0, 5);
     }
@@ -60,6 +63,8 @@ impl<'w> Encoder<'w> {
 }
 
 /// Decodes `text` in place, and returns the fields if their checksum is right.
+///
+/// `base64ct` would exceed the size budget of `tenure/ticket`, and accepts a wrong last digit.
 pub(super) fn decode(text: &mut [u8]) -> Option<&[u8]> {
     // The lowest `count` of `bits` are not yet part of a byte.
     let mut bits = 0_usize;
@@ -79,7 +84,7 @@ pub(super) fn decode(text: &mut [u8]) -> Option<&[u8]> {
 
     let (fields, crc) = text.get(..len)?.split_last_chunk()?;
     let is_padding_valid = bits == 0 && count < 6;
-    (is_padding_valid && crc32(0, fields).to_le_bytes() == *crc).then_some(fields)
+    (is_padding_valid && CRC.checksum(fields).to_le_bytes() == *crc).then_some(fields)
 }
 
 /// The fields that have not been read yet.
@@ -97,16 +102,4 @@ impl<'a> Fields<'a> {
         let len = usize::try_from(self.number()?).ok()?;
         self.0.split_off(..len)
     }
-}
-
-/// Continues the checksum `crc`, which is 0 at the start.
-fn crc32(crc: u32, bytes: &[u8]) -> u32 {
-    let mut crc = !crc;
-    for &byte in bytes {
-        crc ^= u32::from(byte);
-        for _ in 0..8 {
-            crc = if crc & 1 == 1 { (crc >> 1) ^ CRC_POLYNOMIAL } else { crc >> 1 };
-        }
-    }
-    !crc
 }
