@@ -38,6 +38,17 @@ pub fn url(port: u16, bucket: &str) -> String {
     format!("s3://{KEY_ID}:{SECRET}@{bucket}/app?region=us-east-1&endpoint=http://127.0.0.1:{port}")
 }
 
+/// Returns the object or the listing at `path`, which starts with the bucket and needs no escaping.
+///
+/// # Errors
+///
+/// The response has an error status.
+pub fn get(port: u16, path: &str) -> Result<String> {
+    let login = format!("{KEY_ID}:{SECRET}");
+    let url = format!("http://127.0.0.1:{port}/{path}");
+    curl(&["--aws-sigv4", "aws:amz:us-east-1:s3", "-u", &login, &url])
+}
+
 /// Restarts MinIO with `secret` in place of [`SECRET`].
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use regex::Regex;
 use tempfile::TempDir;
 use tenure_servers::{
@@ -27,6 +27,8 @@ pub struct Store {
     pub needs_init: bool,
     start: fn() -> Result<Vec<Server>>,
     dump: fn(&Deployment) -> Result<Vec<String>>,
+    /// How many of its servers must have a fact.
+    copies: usize,
     /// Patterns for what varies between runs, and their replacements.
     masks: &'static [(&'static str, &'static str)],
 }
@@ -50,6 +52,7 @@ const FILE: Store = Store {
     needs_init: false,
     start: || Ok(Vec::new()),
     dump: |at| dump::file::files(at.folder.path()),
+    copies: 1,
     masks: &[],
 };
 
@@ -107,6 +110,8 @@ pub const STORES: &[Store] = &[
         has_fence: false,
         has_readers: false,
         start: || (0..3).map(|_| redis::start(&[])).collect(),
+        // RedLock only promises to write to a majority of its servers.
+        copies: 2,
         // An attempt that is repeated can skip a token.
         masks: &[(r#"("\d+"),"\d+"$"#, r#"$1,"<token>""#), (r"\b([0-9a-f]{32}) \d+", "$1 <token>")],
         ..REDIS
@@ -171,17 +176,26 @@ const SQLITE: Store = Store {
     name: "sqlite",
     has_readers: false,
     url: |_, folder| format!("sqlite://{}/locks.db", folder.display()),
-    dump: |at| bail!("the layout test cannot read {}", at.store.name),
+    dump: |at| dump::sqlite::records(&at.folder.path().join("locks.db")),
+    masks: &[
+        (r" (writes|written_at|uptime) = \d+$", " $1 = <number>"),
+        (r#" salt = "\S+"$"#, " salt = <salt>"),
+    ],
     ..FILE
 };
 
-/// The stores that came with storage format 2. They are only tested side by side.
+/// The stores that came with storage format 2.
 pub const FORMAT_2_STORES: &[Store] = &[
     SQLITE,
     Store {
         name: "kubernetes",
         url: |ports, folder| kubernetes::url(ports[1], folder),
         start: || Ok(kubernetes::start()?.into()),
+        dump: |at| dump::kubernetes::leases(at.servers[1].port()),
+        masks: &[
+            (r#"Time = "\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z""#, "Time = <time>"),
+            (r#"= "[^"]*_tenure-[0-9a-f]{32}""#, r#"= "<host>_tenure-<nonce>""#),
+        ],
         ..SQLITE
     },
     Store {
@@ -189,6 +203,8 @@ pub const FORMAT_2_STORES: &[Store] = &[
         url: |ports, _| s3::url(ports[0], "locks"),
         needs_init: true,
         start: || Ok(vec![s3::start_minio()?]),
+        dump: |at| dump::s3::objects(at.port(), "locks"),
+        masks: &[],
         ..SQLITE
     },
 ];
@@ -235,9 +251,7 @@ impl Deployment {
             }
         }
         lines.sort();
-        // RedLock only promises to write to a majority of its servers.
-        let copies =
-            lines.chunk_by(|a, b| a == b).filter(|same| same.len() > self.servers.len() / 2);
+        let copies = lines.chunk_by(|a, b| a == b).filter(|same| same.len() >= self.store.copies);
         Ok(copies.map(|same| same[0].trim_end().to_owned()).collect())
     }
 

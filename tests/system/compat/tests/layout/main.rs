@@ -7,7 +7,7 @@ use std::{env, process::ExitCode, thread::sleep, time::Duration};
 
 use anyhow::Result;
 use libtest_mimic::{Arguments, Trial};
-use tenure_compat::{Deployment, STORES, Store, Tenure, awkward_names};
+use tenure_compat::{Deployment, FORMAT_2_STORES, STORES, Store, Tenure, awkward_names};
 
 /// The stores on which a long waiter reserves the next grant.
 const WITH_RESERVATIONS: [&str; 2] = ["redis", "postgres"];
@@ -15,7 +15,7 @@ const WITH_RESERVATIONS: [&str; 2] = ["redis", "postgres"];
 fn main() -> ExitCode {
     let mut trials =
         vec![trial("sqlserver", || fixture::compare("sqlserver", &sqlserver::columns()))];
-    for store in STORES {
+    for store in STORES.iter().chain(FORMAT_2_STORES) {
         trials.push(trial(store.name, || locks(store)));
         trials.push(trial(&format!("{}_sharing", store.name), || sharing(store)));
         if WITH_RESERVATIONS.contains(&store.name) {
@@ -49,7 +49,7 @@ fn locks(store: &'static Store) -> Result<()> {
     }
     running.push(tenure.lead("election", "node-1:8080")?);
     running.push(tenure.lock("held")?);
-    matches(store.name, &deployment)
+    record_or_match(store.name, &deployment)
 }
 
 /// Checks what storage format 2 adds: readers, permits, periods and the names of holders.
@@ -92,7 +92,10 @@ fn reservation(store: &'static Store) -> Result<()> {
 fn record_or_match(name: &str, deployment: &Deployment) -> Result<()> {
     let Some(release) = env::var_os("TENURE_RECORD") else { return matches(name, deployment) };
     sleep(Duration::from_secs(5));
-    fixture::record(release.as_ref(), name, &deployment.dump()?)
+    let mut dump = deployment.dump()?;
+    // A short job can end before its holder is recorded.
+    dump.retain(|line| !line.contains("released~holder") && !line.contains("released.holder"));
+    fixture::record(release.as_ref(), name, &dump)
 }
 
 /// Compares the stored data with the fixture `name`. It retries with growing pauses, because waiters
