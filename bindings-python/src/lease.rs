@@ -100,6 +100,12 @@ impl Lease {
         self.watch.check().err().map(describe)
     }
 
+    /// Like `loss`, after asking the store.
+    fn confirm(&self) -> Operation {
+        let watch = self.watch.clone();
+        Operation::new(async move { Ok(watch.confirm().await.err().map(describe)) })
+    }
+
     /// Whether the lease was released or detached.
     #[getter]
     fn released(&self) -> bool {

@@ -2,16 +2,18 @@
 
 import contextlib
 import math
+import re
 import threading
 from unittest import mock
 
 import django.db
 import pytest
+import redis
 from django.db import transaction
 
 import tenure
 from django_bank import Till, in_thread, on_each_database
-from support import TIMEOUT, eventually
+from support import PASSWORD, TIMEOUT, eventually
 from test_period import CENTURY, day, runs, warnings
 
 
@@ -119,10 +121,56 @@ def test_a_loss_whose_savepoint_was_rolled_back_lets_the_rest_commit(till):
 
 
 @pytest.mark.parametrize("options", [{}, {"once_per": CENTURY}])
-def test_a_loss_that_only_the_release_reveals_is_logged(till, name, caplog, options):
-    with till.atomic():
+def test_a_loss_that_only_the_store_knows_rolls_back(till, name, options):
+    with pytest.raises(tenure.LeaseLost, match="rolled back"), till.atomic():
         lease = till.locked_deposit(ttl=600, **options)
         till.store.break_lock(name, lease.token)
+    assert till.committed() == 0
+
+
+def test_a_lease_that_the_store_has_given_to_another_holder_rolls_back(till, name, postgres_url):
+    with tenure.connect(postgres_url) as till.store, tenure.connect(postgres_url) as other:
+        with pytest.raises(tenure.LeaseLost, match="rolled back"), till.atomic():
+            lease = till.locked_deposit(ttl=600, identify=False)
+            other.break_lock(name, lease.token)
+            rival = in_thread(other.lock(name).acquire)
+        assert till.committed() == 0
+        assert rival.release()
+
+
+@pytest.mark.parametrize(("taken", "total"), [(0, 10), (1, 10), (2, 0)])
+def test_a_redlock_commits_only_while_a_majority_has_its_lease(till, redlock_url, taken, total):
+    ports = re.findall(r"127.0.0.1:(\d+)", redlock_url)
+    till.store = tenure.connect(redlock_url)
+    with till.store, contextlib.suppress(tenure.LeaseLost), till.atomic():
+        till.locked_deposit(ttl=600)
+        nodes = [redis.Redis("127.0.0.1", port, password=PASSWORD) for port in ports]
+        # The grant needed only two nodes, so a node without it is taken first.
+        nodes.sort(key=lambda node: node.exists(till.name))
+        for node in nodes[:taken]:
+            node.set(till.name, "another holder")
+    assert till.committed() == total
+
+
+def test_a_commit_does_not_wait_for_locks_in_its_own_sqlite_file(databases, name):
+    till = Till(databases["sqlite"], name)
+    with tenure.connect(f"sqlite://{till.connection.settings_dict['NAME']}") as till.store:
+        # A renewal would wait for this transaction, and time out only after the test has.
+        with till.atomic():
+            till.locked_deposit(ttl=6000)
+    assert till.committed() == 10
+
+
+def test_a_loss_during_the_commit_is_logged(till, name, caplog, monkeypatch):
+    commit = till.connection._commit
+    with till.atomic():
+        lease = till.locked_deposit(ttl=600)
+
+        def break_and_commit():
+            till.store.break_lock(name, lease.token)
+            commit()
+
+        monkeypatch.setattr(till.connection, "_commit", break_and_commit)
     assert till.committed() == 10
     assert warnings(caplog, name, "the transaction has committed, but")
 

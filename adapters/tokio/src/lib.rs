@@ -6,6 +6,7 @@ pub mod admin;
 mod arguments;
 pub mod blocking;
 mod client;
+mod confirm;
 mod connect;
 mod contention;
 mod context;

@@ -574,6 +574,11 @@ tenure_client_status tenure_client_stopping_fd(tenure_client_lease lease, int *f
 // Like tenure_client_stopping_fd(), but not readable in the grace period.
 tenure_client_status tenure_client_lost_fd(tenure_client_lease lease, int *fd);
 
+// Like tenure_client_held(), but also asks the store, which may have dropped the lease unnoticed.
+// Call it before a commit that precedes the release. It waits for at most one request's timeout,
+// and a store that fails or does not answer has reported no loss.
+tenure_client_status tenure_client_confirm(tenure_client_lease lease);
+
 // Installs the lease's token at the fence that is named after its lock, in the lock's store, so that
 // earlier holders are rejected from then on. Call it once, before reading the protected data. Returns
 // TENURE_CLIENT_STALE_TOKEN if a later holder has installed its own.

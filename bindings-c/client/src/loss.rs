@@ -130,6 +130,21 @@ pub unsafe extern "C" fn tenure_client_lost_fd(
     })
 }
 
+/// Like tenure_client_held(), but also asks the store, which may have dropped the lease unnoticed.
+/// Call it before a commit that precedes the release. It waits for at most one request's timeout,
+/// and a store that fails or does not answer has reported no loss.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_confirm(lease: tenure_client_lease) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        let watch = lease.with(|any| either!(any, guard => guard.as_async().watch()))?;
+        match Pending::new(watch.confirm()).wait_timeout(lease.attempt_timeout) {
+            Some(Err(lost)) => Err(lease.causes.lost(lost.reason)),
+            Some(Ok(())) | None => lease.check(),
+        }
+    })
+}
+
 /// Waits for `pending`. Returns its event, `None` after the timeout, or an error if the lease is
 /// released first.
 fn wait<T>(mut pending: Pending<'_, Option<T>>, timeout_ms: i64) -> Result<Option<T>> {

@@ -97,7 +97,9 @@ static void a_permit_is_broken_by_its_slot_and_token(void)
     EXPECT(INVALID_ARGUMENT, tenure_client_break_lock(store, slot, length, 0, &freed));
     OK(tenure_client_break_lock(store, slot, length, token_of(permit) + 1, &freed));
     REQUIRE(!freed && is_busy(store, "pool", OPTIONS(.limit = 1)));
+    OK(tenure_client_confirm(permit));
     OK(tenure_client_break_lock(store, slot, length, token_of(permit), &freed));
+    EXPECT(LEASE_LOST, tenure_client_confirm(permit));
     REQUIRE(freed && !is_busy(store, "pool", OPTIONS(.limit = 1)));
     EXPECT(LEASE_LOST, tenure_client_release(permit));
     free(slot);

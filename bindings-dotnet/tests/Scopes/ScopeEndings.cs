@@ -295,14 +295,29 @@ internal static class ScopeEndings
     }
 
     [Test(StoreKind.Redis)]
-    private static async Task ALossThatOnlyTheReleaseFindsIsLogged(Sandbox box)
+    private static async Task ALossThatOnlyTheStoreKnowsRollsTheTransactionBack(Sandbox box)
+    {
+        bool? hasCommitted = null;
+        var scope = Flowing();
+        Resource.Enlist(Enlisting.SinglePhase, commits => hasCommitted = commits);
+        var token = await box.Store.Lock("broken", LongTtl).RunWithResultAsync((lease, _) => Task.FromResult(lease.Token));
+        That(await box.Store.BreakAsync("broken", token));
+
+        scope.Complete();
+        var error = Throws<TransactionAbortedException>(scope.Dispose);
+        Contains("\"broken\"", (error.InnerException as LeaseLostException)?.Message);
+        That(hasCommitted == false);
+    }
+
+    [Test(StoreKind.Redis)]
+    private static async Task ALossDuringTheCommitIsLogged(Sandbox box)
     {
         var name = $"{Guid.NewGuid()}";
         using var warnings = new Warnings(name);
         using (var scope = Flowing())
         {
             var token = await box.Store.Lock(name, LongTtl).RunWithResultAsync((lease, _) => Task.FromResult(lease.Token));
-            That(await box.Store.BreakAsync(name, token));
+            Resource.Enlist(Enlisting.SinglePhase, _ => That(box.Store.BreakAsync(name, token).GetAwaiter().GetResult()));
             scope.Complete();
         }
         await warnings.Include("a transaction kept");

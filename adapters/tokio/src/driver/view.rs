@@ -78,8 +78,11 @@ impl LeaseView {
         self.with_engine(|engine| engine.token_went_back())?
     }
 
-    /// Returns the grant's nonce, token and start time, if the holder records its identity. The
-    /// first call sets the start time to `now`.
+    pub(crate) fn nonce(&self) -> Option<Nonce> {
+        self.with_engine(|engine| engine.nonce())?
+    }
+
+    /// Returns the grant's nonce, token and start time. The first call sets the start time to `now`.
     pub(crate) fn grant(&self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
         self.with_engine(|engine| engine.grant(now))?
     }

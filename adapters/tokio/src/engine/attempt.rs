@@ -41,9 +41,6 @@ impl Engine {
         let was_logged = history.token_went_back.is_some();
         history.token_went_back = went_back;
 
-        if lock.identity().is_none() {
-            history.nonce = None;
-        }
         self.forget_failures();
 
         if !was_logged && let Some(TokenWentBack { seen, got }) = went_back {

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
-/// if it has a timeout or queues, or needs the `nonce`.
+/// if it has a timeout or queues, or records its holder.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
@@ -46,9 +46,7 @@ pub(super) struct History {
     pub(super) contended_attempt: Option<Nonce>,
     pub(super) denial: Option<DenyReason>,
     pub(super) token_went_back: Option<TokenWentBack>,
-    /// The nonce of the grant. It is kept only for a holder that identifies itself.
-    pub(super) nonce: Option<Nonce>,
-    /// The start time that such a holder has recorded.
+    /// The start time that a holder has recorded, if it identifies itself.
     pub(super) since: Option<SystemTime>,
 }
 

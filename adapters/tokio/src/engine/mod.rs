@@ -49,6 +49,8 @@ pub(crate) struct Engine {
     /// Set until the grant, if the wait respects and makes reservations (L20).
     reserver: Option<Reserver>,
     token: Option<Token>,
+    /// The nonce of the grant.
+    nonce: Option<Nonce>,
     /// When the lease was granted, if it has a `token`.
     granted_at: Instant,
     phase: Phase,
@@ -169,6 +171,7 @@ impl Engine {
             history,
             reserver,
             token: None,
+            nonce: None,
             granted_at: now,
             phase: Phase::Active,
             released: None,

@@ -218,10 +218,10 @@ impl Engine {
     /// Clears the history, except for what a held lease still needs.
     pub(super) fn forget_failures(&mut self) {
         let Some(history) = &mut self.history else { return };
-        let History { token_went_back, nonce, since, attempt, .. } = mem::take(&mut **history);
-        **history = History { token_went_back, nonce, since, attempt, ..History::default() };
+        let History { token_went_back, since, attempt, .. } = mem::take(&mut **history);
+        **history = History { token_went_back, since, attempt, ..History::default() };
 
-        let is_empty = token_went_back.is_none() && nonce.is_none() && history.attempt.is_none();
+        let is_empty = token_went_back.is_none() && since.is_none() && history.attempt.is_none();
         if is_empty {
             self.history = None;
         }

@@ -117,13 +117,15 @@ impl Engine {
         self.history.as_ref()?.token_went_back
     }
 
-    /// Returns the grant's nonce, token and start time, if the holder records its identity. The
-    /// first call sets the start time to `now`.
+    pub(crate) const fn nonce(&self) -> Option<Nonce> {
+        self.nonce
+    }
+
+    /// Returns the grant's nonce, token and start time. The first call sets the start time to `now`.
     pub(crate) fn grant(&mut self, now: SystemTime) -> Option<(Nonce, Token, SystemTime)> {
-        let history = self.history.as_mut()?;
-        let nonce = history.nonce?;
+        let nonce = self.nonce?;
         let token = self.token?;
-        let since = *history.since.get_or_insert(now);
+        let since = *self.history.get_or_insert_default().since.get_or_insert(now);
         Some((nonce, token, since))
     }
 

@@ -230,11 +230,10 @@ impl Engine {
 
     /// Keeps the nonce of the last grant before the lease is held, which is the lease's own.
     fn note_nonce(&mut self, now: Instant, request: &Request, response: &Response) {
-        if (self.context.identity().is_some() || self.attempt().is_some())
-            && self.machine.held(now).is_none()
+        if self.machine.held(now).is_none()
             && let Some(nonce) = response.granted_nonce().or_else(|| request.quorum_attempt())
         {
-            self.history.get_or_insert_default().nonce = Some(nonce);
+            self.nonce = Some(nonce);
         }
     }
 

@@ -130,15 +130,22 @@ internal sealed class KeptLeases
 
     private LeaseLostException? FindLoss()
     {
+        IKept[] kept;
         lock (gate)
+            kept = [.. leases];
+
+        // One may expire while the store is asked about another.
+        return FirstLoss(kept, lease => lease.Confirm()) ?? FirstLoss(kept, lease => lease.GetLoss());
+    }
+
+    private static LeaseLostException? FirstLoss(IKept[] kept, Func<IKept, Outcome?> check)
+    {
+        foreach (var lease in kept)
         {
-            foreach (var lease in leases)
-            {
-                if (lease.GetLoss() is { } loss)
-                    return new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
-            }
-            return null;
+            if (check(lease) is { } loss)
+                return new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
         }
+        return null;
     }
 
     private void Decide(bool commits)

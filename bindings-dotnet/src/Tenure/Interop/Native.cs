@@ -63,6 +63,9 @@ internal static partial class Native
     internal static partial Status tenure_client_end_job(LeaseHandle lease);
 
     [LibraryImport(Name)]
+    internal static partial Status tenure_client_confirm(LeaseHandle lease);
+
+    [LibraryImport(Name)]
     internal static partial Status tenure_client_slot_name(
         byte[] name, nuint nameLength, uint slot, out nint slotName, out nuint slotNameLength);
 

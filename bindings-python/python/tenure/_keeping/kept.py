@@ -67,6 +67,10 @@ class Kept(abc.ABC):
     def loss(self) -> LeaseLost | None:
         """Return the error to raise if the lease is not valid. This sends no request."""
 
+    def confirm(self) -> LeaseLost | None:
+        """Like `loss`, but this may ask the store."""
+        return self.loss()
+
     @abc.abstractmethod
     def _begin_release(self) -> Completion | None: ...
 
@@ -91,6 +95,14 @@ class KeptLease(Kept):
         if loss is None and self.native.released:
             loss = "released", "an exception at the edge of a block released the lease"
         return None if loss is None else self._error(loss)
+
+    def confirm(self) -> LeaseLost | None:
+        question = self.native.confirm()
+        try:
+            loss = question.result() if wait(question, self.native.attempt_timeout) else None
+        finally:
+            question.cancel()
+        return self.loss() if loss is None else self._error(loss)
 
     def _begin_release(self) -> Completion | None:
         if self.done_at is not None:

@@ -96,10 +96,16 @@ class Transaction:
             lease.transactions.discard(self)
 
     def loss(self) -> LeaseLost | None:
-        """Return the loss that forbids a commit, if there is one."""
+        """Return the loss that forbids a commit, if there is one. This asks the stores."""
         if self._losses:
             return self._losses[0].error
-        for lease in self.leases.copy():
+
+        leases = self.leases.copy()
+        for lease in leases:
+            if error := lease.confirm():
+                return error
+        # One may have expired while the store was asked about another.
+        for lease in leases:
             if error := lease.loss():
                 return error
         return None
