@@ -1,7 +1,7 @@
 // Builds dist/ from the folder in which `cargo xtask wasm` has put the modules and their glue:
 // node build.mjs NODE_MODULES FOLDER MODULE…
 import { execFile } from "node:child_process";
-import { copyFile, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { copyFile, glob, mkdir, readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { argv, execPath } from "node:process";
 import { promisify } from "node:util";
@@ -82,18 +82,15 @@ for (const name of modules) await copyFile(join(folder, `${name}.wasm`), `dist/$
 
 // Edge runtimes may not compile WebAssembly, so each entry point has variants whose bundler supplies the modules. In
 // package.json `workerd` comes first, because a bundler for Cloudflare may set both conditions and not know `?module`.
-const entries = (await readdir("dist/entries")).filter((file) => file.endsWith(".js"));
+const importers = await Array.fromAsync(glob(["dist/entries/*.js", "dist/election/with-modules/*.js"]));
 for (const [condition, query] of Object.entries({ workerd: "", "edge-light": "?module" })) {
   const suffix = `-${condition}.js`;
   for (const name of modules) {
     const imports = `import { provide } from "../../wasm/module.js";\nimport compiled from "../../${name}.wasm${query}";`;
     await writeFile(`dist/generated/modules/${name}${suffix}`, provider(name, imports, "compiled"));
   }
-  for (const entry of entries) {
-    const text = (await readFile(`dist/entries/${entry}`, "utf8"))
-      // Wrangler uploads every module that an import leads to, even in unused code. So `Election` brings none here.
-      .replace(/with-modules\/\w+\.js/, "election.js")
-      .replaceAll(/(modules\/\w+)\.js/g, `$1${suffix}`);
-    await writeFile(`dist/entries/${entry.replace(".js", suffix)}`, text);
+  for (const file of importers) {
+    const text = (await readFile(file, "utf8")).replaceAll(/(modules\/\w+)\.js/g, `$1${suffix}`);
+    await writeFile(file.replace(".js", suffix), text);
   }
 }

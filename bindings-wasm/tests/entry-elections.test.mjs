@@ -7,7 +7,6 @@ import { env, execPath } from "node:process";
 import { after, describe, test } from "node:test";
 import { promisify } from "node:util";
 
-import { build as esbuild } from "esbuild";
 import { Miniflare, convertV4MiniflareOptions } from "miniflare";
 import pg from "pg";
 import { build as vite } from "vite";
@@ -123,16 +122,11 @@ describe("an unused Election", () => {
       assert.deepEqual(modulesIn(inputs, /chunks\/(\w+)-wasm/), modules);
     });
 
-    test(`of tenure/${store} leads to no further module for an edge runtime`, limit, async () => {
-      for (const condition of ["workerd", "edge-light"]) {
-        // Wrangler uploads every module that the bundler resolves.
-        const resolved = [];
-        const collect = ({ path }) => (resolved.push(basename(path)), { external: true });
-        const plugins = [{ name: "wasm", setup: (build) => build.onResolve({ filter: /\.wasm/ }, collect) }];
-        const stdin = { contents: program, resolveDir: import.meta.dirname };
-        await esbuild({ stdin, bundle: true, format: "esm", conditions: [condition], plugins, write: false });
-        assert.deepEqual(modulesIn(resolved, /^(\w+)\.wasm/), modules, condition);
-      }
+    test(`of tenure/${store} adds no module to a Worker's bundle`, limit, async () => {
+      const { files, inputs } = await bundle(program, "Worker");
+      const names = files.map(({ path }) => basename(path));
+      assert.deepEqual(modulesIn(names, /^([a-z]+)-\w+\.wasm/), modules);
+      assert.deepEqual(modulesIn(inputs, /dist\/(.*election.*)/), []);
     });
 
     test(`of tenure/${store} makes Node load no further module`, limit, async () => {
@@ -265,23 +259,19 @@ describe("an election", () => {
     await assert.rejects(new Election(etcd(etcdUrl, quiet), newName()).leader(), /import tenure\/election/);
   });
 
-  test("in a Worker needs tenure/election, and says so", limit, async (t) => {
-    async function run(imports) {
-      const worker = await saved(`${imports}
-        import { Election, durableObject } from "tenure/durable-object";
+  for (const [store, argument] of Object.entries({ "durable-object": "env.LOCKS", etcd: `"${etcdUrl}"`, memory: "" })) {
+    test(`works in a Worker through tenure/${store} alone`, limit, async (t) => {
+      const worker = await saved(`import { Election, ${STORES[store]} as open } from "tenure/${store}";
         export { LockObject } from "tenure/durable-object";
         const elect = ${elect};
         export default {
           async fetch(request, env) {
-            const store = durableObject(env.LOCKS);
-            return Response.json(await elect(Election, [store, store], "office").catch(({ message }) => message));
+            const store = open(${argument});
+            return Response.json(await elect(Election, [store, store], "${newName()}").catch(({ message }) => message));
           },
         };`);
       const url = await serve(t, worker, { date: "2026-01-01", objects: { LOCKS: "LockObject" } });
-      return (await fetch(url)).json();
-    }
-
-    assert.match(await run(""), /import tenure\/election/);
-    assert.deepEqual(await run('import "tenure/election";'), EXPECTED);
-  });
+      assert.deepEqual(await (await fetch(url)).json(), EXPECTED);
+    });
+  }
 });
