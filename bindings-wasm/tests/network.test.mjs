@@ -89,7 +89,7 @@ test("every store refuses a malformed connect_timeout", async () => {
     "azureBlob()": (option) => azureBlob(`http://${host}/locks?${option}`),
     "a pg.Pool": (option) => postgres(new pg.Pool({ connectionString: `postgres://${host}/app?${option}` }), quiet),
   };
-  const message = "`connect_timeout` has an unsupported value: write a number of seconds";
+  const message = "the option `connect_timeout` is malformed: write a number of seconds, or a number with s or ms";
   for (const [title, open] of Object.entries(stores)) {
     await open("connect_timeout=30s").close();
     for (const value of ["soon", "1m", "1,5", "1.2.3", "s"]) {

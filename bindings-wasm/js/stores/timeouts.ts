@@ -26,7 +26,9 @@ export function connectTimeoutIn(url: string): number {
   const [, number, unit] = /^ *(-?[\d.]+) *(m?s)? *$/.exec(value) ?? [];
   const timeout = Number(number) * (unit === "ms" ? 1 : 1_000);
   if (Number.isNaN(timeout)) {
-    throw new TypeError("`connect_timeout` has an unsupported value: write a number of seconds");
+    throw new TypeError(
+      "the option `connect_timeout` is malformed: write a number of seconds, or a number with s or ms",
+    );
   }
   return toTimerDelay(timeout);
 }
