@@ -94,14 +94,40 @@ fn licence_texts(folder: &Path) -> Result<Vec<String>> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name().display().to_string().to_uppercase();
-        if NAMES.iter().any(|start| name.starts_with(start)) && entry.path().is_file() {
-            texts.push(String::from_utf8_lossy(&fs::read(entry.path())?).trim().to_owned());
+        if name == "LICENSES" && entry.path().is_dir() {
+            for file in fs::read_dir(entry.path())? {
+                texts.push(read_text(&file?.path())?);
+            }
+        } else if NAMES.iter().any(|start| name.starts_with(start)) && entry.path().is_file() {
+            texts.push(read_text(&entry.path())?);
         }
     }
     Ok(texts)
 }
 
+fn read_text(file: &Path) -> Result<String> {
+    Ok(String::from_utf8_lossy(&fs::read(file)?).trim().to_owned())
+}
+
 fn zig_folder() -> Result<PathBuf> {
     let script = "import ziglang; print(ziglang.__path__[0])";
     Ok(output(command(DIST_TOOLS.program("python")).args(["-c", script]))?.trim().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_found_beside_the_manifest_and_in_a_folder_of_licences() {
+        let package = tempfile::tempdir().unwrap();
+        fs::create_dir(package.path().join("LICENSES")).unwrap();
+        for file in ["COPYING", "LICENSES/MIT.txt", "README.md"] {
+            fs::write(package.path().join(file), file).unwrap();
+        }
+
+        let mut texts = licence_texts(package.path()).unwrap();
+        texts.sort();
+        assert_eq!(texts, ["COPYING", "LICENSES/MIT.txt"]);
+    }
 }
