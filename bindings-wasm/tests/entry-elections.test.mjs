@@ -7,6 +7,7 @@ import { env, execPath } from "node:process";
 import { after, describe, test } from "node:test";
 import { promisify } from "node:util";
 
+import { build as esbuild } from "esbuild";
 import { Miniflare, convertV4MiniflareOptions } from "miniflare";
 import pg from "pg";
 import { build as vite } from "vite";

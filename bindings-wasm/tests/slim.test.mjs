@@ -20,13 +20,13 @@ test("the slim package says what it lacks, until it has it", async () => {
   assert.deepEqual([await run(), await run()], [true, false]);
   assert.equal(await locks.request("exports", { limit: 1, slotsOnly: true }, (permit) => permit.slot), 0);
   const store = etcd("http://127.0.0.1", { fetch: () => assert.fail("it sent a request") });
-  await assert.rejects(new LockManager(store).acquire("nightly"), /lease.wasm has no stores/);
+  await assert.rejects(new LockManager(store).acquire("nightly"), /module is missing: pass tenure.wasm to init/);
   const object = new LockObject({ storage: { get: async () => {}, put: () => assert.fail("it stored something") } });
   const namespace = {
     idFromName() {},
     get: () => ({ fetch: (url, request) => object.fetch(new Request(url, request)) }),
   };
-  await assert.rejects(new LockManager(durableObject(namespace)).acquire("a", { mode: "shared" }), /no readers/);
+  await assert.rejects(new LockManager(durableObject(namespace)).acquire("a", { mode: "shared" }), /module is missing/);
 
   // This entry point brings the complete module along.
   const { Quorum } = await import("tenure/quorum");

@@ -80,7 +80,7 @@ function findOwner(name: keyof Bindings): Source {
   }
   const owner = sources.find((source) => name in instanceOf(source).exports);
   if (!owner) {
-    const message = "lease.wasm has no stores and no readers: pass tenure/tenure.wasm to init()";
+    const message = "a module is missing: pass tenure.wasm to init(), or import tenure/election";
     throw new StoreError({ kind: "refused", permanent: true }, message);
   }
   owners.set(name, owner);
