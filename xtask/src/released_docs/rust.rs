@@ -62,7 +62,9 @@ fn modules(release: &Path) -> Result<String> {
     for page in output(&mut list)?.lines().filter(|file| file.ends_with(".md")) {
         let path = release.join(page);
         let text = fs::read_to_string(&path)?;
-        add(page, &text)?;
+        // An example may include a file of the crate whose README it is in.
+        let folder = format!("{:?}", path.parent().unwrap_or(release));
+        add(page, &text.replace(r#"env!("CARGO_MANIFEST_DIR")"#, &folder))?;
 
         let is_guide = page == "README.md" || page.starts_with("docs/guide/");
         let mut scripts = text.split("```sh\n").skip(1);
