@@ -15,12 +15,12 @@ const TESTS: [(&str, &str); 9] = [
     ("front-page", "."),
     ("readme", "example|the manual's"),
     ("endpoint-example", "."),
-    ("editing-browser", "the example|React|Vue|Svelte"),
+    ("editing-browser", "the example|Vue"),
+    ("saving-browser", "."),
     ("saving-server", "the guide's"),
     ("fenced", "the guide's|the README"),
     ("pauses-database", "the guide's"),
     ("transaction-lock", "the guide's"),
-    ("departures", "the manual's"),
 ];
 
 pub(super) fn build() -> Result<()> {
