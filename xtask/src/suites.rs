@@ -244,6 +244,7 @@ fn setup_for(part: &str) -> Option<&str> {
     match part {
         "quick" => None,
         "protocol" => Some("proof"),
+        "compat" => Some("ci"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
         | "drivers" | "lite" | "orms" | "firefox" | "install" | "galera" => Some(part),
         _ => Some("long"),
