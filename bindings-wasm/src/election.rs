@@ -16,7 +16,7 @@ use crate::{
 };
 
 driven!(Election);
-#[cfg(feature = "full")]
+#[cfg(feature = "redlock_election")]
 driven!(QuorumElection<3>, QuorumElection<5>);
 
 #[wasm_bindgen]
@@ -25,7 +25,7 @@ pub fn new_election(config: &JsValue, instance: &JsValue) -> Result<RawMachine, 
 }
 
 /// Creates an election on a quorum. `nodes` is 3 or 5.
-#[cfg(feature = "full")]
+#[cfg(feature = "redlock_election")]
 #[wasm_bindgen]
 pub fn new_quorum_election(
     nodes: u8,
@@ -59,7 +59,7 @@ js_enum! {
     }
 }
 
-#[cfg(feature = "full")]
+#[cfg(feature = "redlock_election")]
 js_enum! {
     /// An input to the state machine of an election on a quorum.
     QuorumElectionInput: FromJs {
@@ -71,7 +71,7 @@ js_enum! {
     }
 }
 
-#[cfg(feature = "full")]
+#[cfg(feature = "redlock_election")]
 js_enum! {
     /// An output of the state machine of an election on a quorum.
     QuorumElectionOutput: ToJs {

@@ -35,7 +35,7 @@ js_struct! {
     struct HttpResponse: FromJs { head: Bytes, body: Bytes }
 }
 
-#[cfg(feature = "full")]
+#[cfg(feature = "etcd_leader")]
 dialect! {
     /// Publishes a leader's value on etcd.
     fn etcd_proclaim(
@@ -59,7 +59,10 @@ dialect! {
         let seen = crate::etcd::run(step, exchange, |answer| look.next(answer))?;
         Ok(seen.map(|((leader, value), remaining)| LeaderRecord { leader, remaining, value }))
     }
+}
 
+#[cfg(feature = "azure_leader")]
+dialect! {
     /// Publishes a leader's value on Azure. JavaScript adds the value as the body of a `PUT`.
     fn azure_proclaim(
         question: Proclamation,

@@ -42,15 +42,20 @@ mod marks;
 mod period;
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod permit;
-#[cfg(any(feature = "postgres", feature = "admin", feature = "server", feature = "ticket"))]
+#[cfg(any(
+    feature = "postgres",
+    feature = "admin",
+    feature = "postgres_leader",
+    feature = "ticket"
+))]
 mod postgres;
-#[cfg(feature = "redlock")]
+#[cfg(any(feature = "redlock", feature = "redlock_election"))]
 mod quorum;
 #[cfg(feature = "readers")]
 mod readers;
 #[cfg(feature = "records")]
 mod record;
-#[cfg(any(feature = "redis", feature = "admin", feature = "server", feature = "ticket"))]
+#[cfg(any(feature = "redis", feature = "admin", feature = "redis_leader", feature = "ticket"))]
 mod redis;
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod reservation;

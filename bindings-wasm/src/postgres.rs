@@ -197,7 +197,7 @@ dialect! {
     }
 }
 
-#[cfg(any(feature = "full", feature = "server"))]
+#[cfg(feature = "postgres_leader")]
 dialect! {
     /// Publishes `value` for `leader`, or else reads the leader.
     fn postgres_leader(

@@ -330,7 +330,7 @@ dialect! {
     }
 }
 
-#[cfg(any(feature = "full", feature = "server"))]
+#[cfg(feature = "redis_leader")]
 dialect! {
     /// Publishes a value for `leader`, or else reads the leader. JavaScript fills in the value,
     /// which is the last argument.

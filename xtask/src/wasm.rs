@@ -21,18 +21,23 @@ use crate::{
 };
 
 /// The WebAssembly modules. Each is built with the feature of its name, but `tenure` with `full`.
-const MODULES: [&str; 15] = [
+const MODULES: [&str; 20] = [
     "tenure",
     "lease",
     "admin",
     "azure",
+    "azure_leader",
     "election",
     "etcd",
+    "etcd_leader",
     "postgres",
+    "postgres_leader",
     "readers",
     "records",
     "redis",
+    "redis_leader",
     "redlock",
+    "redlock_election",
     "server",
     "testing",
     "ticket",

@@ -8,7 +8,7 @@ provideFenced(FENCED_METHODS);
 
 export * from "../common.js";
 export type { CampaignOptions, Leader, Leadership } from "../election/election.js";
-export { Election } from "../election/with-modules/databases.js";
+export { Election } from "../election/with-modules/postgres.js";
 export { CommitUnknownError, FenceTimeoutError } from "../fenced/errors.js";
 export { fenced } from "../fenced/of-token.js";
 export type { PostgresClient } from "../stores/postgres/database.js";

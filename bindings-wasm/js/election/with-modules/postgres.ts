@@ -1,5 +1,6 @@
-// `Election` for etcd, Azure Blob Storage and RedLock, whose elections are only in the complete module.
-import "../../generated/modules/tenure.js";
+// `Election` for PostgreSQL: the state machine, and the requests for a leader's value.
+import "../../generated/modules/election.js";
+import "../../generated/modules/postgres_leader.js";
 
 import { Election as Class } from "../election.js";
 

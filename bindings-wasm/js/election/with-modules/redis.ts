@@ -1,6 +1,6 @@
-// `Election` for Redis and PostgreSQL, whose requests for a leader's value are in the lock endpoint's module.
+// `Election` for Redis: the state machine, and the requests for a leader's value.
 import "../../generated/modules/election.js";
-import "../../generated/modules/server.js";
+import "../../generated/modules/redis_leader.js";
 
 import { Election as Class } from "../election.js";
 

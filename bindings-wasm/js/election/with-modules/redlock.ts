@@ -1,0 +1,8 @@
+// `Election` for RedLock: the state machine, and the requests for a leader's value.
+import "../../generated/modules/redlock_election.js";
+
+import { Election as Class } from "../election.js";
+
+// A bundler may skip a file that only re-exports, and with it the modules.
+export const Election = Class;
+export type Election = Class;
