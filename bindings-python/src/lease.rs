@@ -100,10 +100,11 @@ impl Lease {
         self.watch.check().err().map(describe)
     }
 
-    /// Like `loss`, after asking the store.
-    fn confirm(&self) -> Operation {
-        let watch = self.watch.clone();
-        Operation::new(async move { Ok(watch.confirm().await.err().map(describe)) })
+    /// Asks the stores, and completes with the index and the loss of one of `leases`, or `None`.
+    #[staticmethod]
+    fn find_loss(leases: Vec<PyRef<'_, Self>>) -> Operation {
+        let found = tenure::find_loss(leases.iter().map(|lease| lease.watch.clone()).collect());
+        Operation::new(async { Ok(found.await.map(|(index, lost)| (index, describe(lost)))) })
     }
 
     /// Whether the lease was released or detached.

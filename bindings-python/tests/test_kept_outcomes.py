@@ -17,6 +17,12 @@ from support import PASSWORD, TIMEOUT, eventually
 from test_period import CENTURY, day, runs, warnings
 
 
+def before_commit(till, monkeypatch, call):
+    """Make `call` after the check of the kept leases, just before the driver commits."""
+    commit = till.connection._commit
+    monkeypatch.setattr(till.connection, "_commit", lambda: (call(), commit()))
+
+
 @on_each_database
 def test_a_lost_lease_rolls_back_and_then_raises(till):
     hook, lost = mock.Mock(), threading.Event()
@@ -152,25 +158,49 @@ def test_a_redlock_commits_only_while_a_majority_has_its_lease(till, redlock_url
     assert till.committed() == total
 
 
+def test_a_rival_with_the_same_token_rolls_back(till, redis_store, redis_client, redis_url):
+    till.store = redis_store
+    till.lock().acquire().release()
+    replica = {key: redis_client.dump(key) for key in redis_client.keys("__tenure:*")}
+
+    with tenure.connect(redis_url) as other:
+        with pytest.raises(tenure.LeaseLost, match="rolled back"), till.atomic():
+            lease = till.locked_deposit(ttl=600)
+            # A failover to a replica that has not received the grant.
+            redis_client.delete(till.name)
+            for key, value in replica.items():
+                if value is not None and redis_client.ttl(key) == -1:
+                    redis_client.restore(key, 0, value, replace=True)
+            rival = in_thread(other.lock(till.name).acquire)
+        assert (rival.token, till.committed()) == (lease.token, 0)
+        assert rival.release()
+
+
+def test_a_silent_store_delays_a_commit_only_once(till, redis_store, redis_client, monkeypatch):
+    before_commit(till, monkeypatch, redis_client.client_unpause)
+    with contextlib.ExitStack() as cleanup, till.atomic():
+        # Asking about one after another would take twice their TTL.
+        for index in range(12):
+            with redis_store.lock(f"{till.name}:{index}", ttl=24):
+                till.deposit()
+        cleanup.callback(redis_client.client_unpause)
+        redis_client.client_pause(TIMEOUT * 1000, all=False)
+    assert till.committed() == 120
+
+
 def test_a_commit_does_not_wait_for_locks_in_its_own_sqlite_file(databases, name):
     till = Till(databases["sqlite"], name)
-    with tenure.connect(f"sqlite://{till.connection.settings_dict['NAME']}") as till.store:
-        # A renewal would wait for this transaction, and time out only after the test has.
-        with till.atomic():
-            till.locked_deposit(ttl=6000)
+    url = f"sqlite://{till.connection.settings_dict['NAME']}"
+    # A request would wait for this transaction, and time out only after the test has.
+    with tenure.connect(url) as till.store, till.atomic():
+        till.locked_deposit(ttl=6000)
     assert till.committed() == 10
 
 
 def test_a_loss_during_the_commit_is_logged(till, name, caplog, monkeypatch):
-    commit = till.connection._commit
+    before_commit(till, monkeypatch, lambda: till.store.break_lock(name, lease.token))
     with till.atomic():
         lease = till.locked_deposit(ttl=600)
-
-        def break_and_commit():
-            till.store.break_lock(name, lease.token)
-            commit()
-
-        monkeypatch.setattr(till.connection, "_commit", break_and_commit)
     assert till.committed() == 10
     assert warnings(caplog, name, "the transaction has committed, but")
 

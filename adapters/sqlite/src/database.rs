@@ -3,8 +3,9 @@
 use std::{fmt, fs, path::PathBuf, sync::Arc, time::Duration};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
+use tenure_core::Waiting;
 use tenure_dialects::record::{DialectError, Document, sqlite};
-use tenure_store::{ErrorKind, StoreError};
+use tenure_store::{ErrorKind, Profile, StoreError};
 use tenure_support::{
     blocking_pool::spawn_blocking,
     record::{Backend, Key, Listed, Stored, Version, Write},
@@ -119,6 +120,12 @@ impl Database {
 }
 
 impl Backend for Database {
+    fn profile(&self) -> Profile {
+        let mut profile = Profile::new(Waiting::Poll, Duration::from_millis(1));
+        profile.can_wait_for_caller = true;
+        profile
+    }
+
     async fn read(&self, key: Key<'_>) -> Result<Option<Stored>, StoreError> {
         let id = key.id().to_string();
         let row = self.query(move |connection| {

@@ -178,6 +178,9 @@ pub struct Profile {
     /// of a holder, so that a driver need not try first.
     #[doc(hidden)]
     pub reports_wait_progress: bool,
+    /// Whether a transaction of the application can block every request, as in a file that both use.
+    #[doc(hidden)]
+    pub can_wait_for_caller: bool,
 }
 
 impl Profile {
@@ -195,6 +198,7 @@ impl Profile {
             max_value_len: None,
             has_reserved_names: false,
             reports_wait_progress: false,
+            can_wait_for_caller: false,
         }
     }
 

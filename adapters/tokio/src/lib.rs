@@ -51,6 +51,8 @@ mod warnings;
 mod watch;
 
 pub use client::Client;
+#[doc(hidden)]
+pub use confirm::find_loss;
 pub use connect::{AllClientsUpgraded, connect, connect_with, init, prune, schema};
 pub use context::Contended;
 pub use election::{Election, Leadership};

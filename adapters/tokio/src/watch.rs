@@ -1,9 +1,8 @@
 use std::{fmt, time::Duration};
 
-use futures_util::future::join_all;
 use tenure_core::LossReason;
 
-use crate::{confirm, driver::GroupView, error::Lost, status::Stopping};
+use crate::{driver::GroupView, error::Lost, status::Stopping};
 
 /// Follows a guard's leases without borrowing or keeping them. It is created by
 /// [`Guard::watch`](crate::Guard::watch) or [`MultiGuard::watch`](crate::MultiGuard::watch), and
@@ -46,19 +45,6 @@ impl Watch {
     #[must_use]
     pub fn end_job(&self) -> bool {
         self.0.end_job()
-    }
-
-    /// For the bindings: like [`check`](Self::check), but also asks the store, which may have
-    /// dropped a lease unnoticed. Wait for it for at most one request's timeout.
-    #[doc(hidden)]
-    pub async fn confirm(&self) -> Result<(), Lost> {
-        let gone = join_all(self.0.0.iter().map(confirm::is_gone)).await;
-        self.check()?;
-        // A release that has overtaken the question is no loss.
-        if gone.contains(&true) && self.is_held() {
-            return Err(Lost::new(LossReason::Gone, self.0.commits()));
-        }
-        Ok(())
     }
 
     /// Waits until a lease is lost. Returns `None` if the guard is released or dropped first.

@@ -574,10 +574,15 @@ tenure_client_status tenure_client_stopping_fd(tenure_client_lease lease, int *f
 // Like tenure_client_stopping_fd(), but not readable in the grace period.
 tenure_client_status tenure_client_lost_fd(tenure_client_lease lease, int *fd);
 
-// Like tenure_client_held(), but also asks the store, which may have dropped the lease unnoticed.
-// Call it before a commit that precedes the release. It waits for at most one request's timeout,
-// and a store that fails or does not answer has reported no loss.
-tenure_client_status tenure_client_confirm(tenure_client_lease lease);
+// Like tenure_client_held() for `count` leases, but also renews them, because a store may have
+// dropped one unnoticed. Call it before a commit that precedes their release. With
+// TENURE_CLIENT_LEASE_LOST, it writes the index of a lost lease to `lost`.
+//
+// It waits for at most one request's timeout, and a quarter of any lease's remaining time. A store
+// that fails or does not answer has reported no loss, and SQLite is not asked.
+tenure_client_status tenure_client_confirm(const tenure_client_lease *leases,
+                                           size_t count,
+                                           size_t *lost);
 
 // Installs the lease's token at the fence that is named after its lock, in the lock's store, so that
 // earlier holders are rejected from then on. Call it once, before reading the protected data. Returns

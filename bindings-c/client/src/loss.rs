@@ -9,7 +9,7 @@ use std::{
 use tenure::{Stopping, blocking::Pending};
 
 use crate::{
-    boundary::{Output, call, timeout},
+    boundary::{Output, array, call, timeout},
     error::{Error, Result},
     handles,
     lease::tenure_client_lease,
@@ -130,18 +130,34 @@ pub unsafe extern "C" fn tenure_client_lost_fd(
     })
 }
 
-/// Like tenure_client_held(), but also asks the store, which may have dropped the lease unnoticed.
-/// Call it before a commit that precedes the release. It waits for at most one request's timeout,
-/// and a store that fails or does not answer has reported no loss.
+/// Like tenure_client_held() for `count` leases, but also renews them, because a store may have
+/// dropped one unnoticed. Call it before a commit that precedes their release. With
+/// TENURE_CLIENT_LEASE_LOST, it writes the index of a lost lease to `lost`.
+///
+/// It waits for at most one request's timeout, and a quarter of any lease's remaining time. A store
+/// that fails or does not answer has reported no loss, and SQLite is not asked.
 #[unsafe(no_mangle)]
-pub extern "C" fn tenure_client_confirm(lease: tenure_client_lease) -> tenure_client_status {
+pub unsafe extern "C" fn tenure_client_confirm(
+    leases: *const tenure_client_lease,
+    count: usize,
+    lost: *mut usize,
+) -> tenure_client_status {
     call(|| {
-        let lease = handles::get::<Lease>(lease.id)?;
-        let watch = lease.with(|any| either!(any, guard => guard.as_async().watch()))?;
-        match Pending::new(watch.confirm()).wait_timeout(lease.attempt_timeout) {
-            Some(Err(lost)) => Err(lease.causes.lost(lost.reason)),
-            Some(Ok(())) | None => lease.check(),
+        // SAFETY: the header requires valid pointers.
+        let (ids, output) =
+            unsafe { (array("leases", leases, count)?, Output::new("lost", lost)?) };
+        let leases = ids.iter().map(|lease| handles::get::<Lease>(lease.id));
+        let leases = leases.collect::<Result<Vec<_>>>()?;
+
+        let mut watches = Vec::new();
+        for lease in &leases {
+            watches.push(lease.with(|any| either!(any, guard => guard.as_async().watch()))?);
         }
+        let Some((index, loss)) = Pending::new(tenure::find_loss(watches)).wait() else {
+            return Ok(());
+        };
+        output.write(index);
+        Err(leases[index].causes.lost(loss.reason))
     })
 }
 

@@ -284,7 +284,7 @@ static tenure_client_status one_call(void)
     case 8: return tenure_client_cancel((tenure_client_canceller){handle(CANCELLER)});
     case 9: return tenure_client_token(lease, pointer(&token));
     case 10: return tenure_client_get_holding(lease, length, pointer(&holding));
-    case 11: return any() % 2 ? tenure_client_held(lease, pointer(&remaining)) : tenure_client_confirm(lease);
+    case 11: return any() % 2 ? tenure_client_held(lease, pointer(&remaining)) : tenure_client_confirm(rarely() ? NULL : &lease, any() % 2, pointer(&length));
     case 12: return (any() % 2 ? tenure_client_wait_stopping : tenure_client_wait_lost)(lease, timeout);
     case 13:
         return (any() % 2 ? tenure_client_on_stopping : tenure_client_on_lost)(lease, rarely() ? NULL : use_the_lease, (void *)(uintptr_t)lease.id);

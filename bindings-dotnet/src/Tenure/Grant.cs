@@ -55,9 +55,19 @@ internal sealed class Grant : IKept
 
     public Holding HoldingOf(LockMember member) => holdings[member.Name];
 
-    public Outcome? GetLoss() => LossOf(static handle => Native.tenure_client_held(handle, out _));
-
-    public Outcome? Confirm() => LossOf(Native.tenure_client_confirm);
+    public Outcome? GetLoss()
+    {
+        try
+        {
+            var status = Native.tenure_client_held(Handle, out _);
+            return status == Status.LeaseLost ? Outcome.LastError(status) : null;
+        }
+        catch (ObjectDisposedException)
+        {
+            // Another thread has released or detached it.
+            return null;
+        }
+    }
 
     /// <summary>Begins a further use of a kept grant. Returns false if the last one has not ended.</summary>
     public bool TryUse()
@@ -120,20 +130,6 @@ internal sealed class Grant : IKept
                     : Native.tenure_client_release_async(Handle, completion, data),
                 handler);
             Handle.SetHandleAsInvalid();
-        }
-    }
-
-    private Outcome? LossOf(Func<LeaseHandle, Status> check)
-    {
-        try
-        {
-            var status = check(Handle);
-            return status == Status.LeaseLost ? Outcome.LastError(status) : null;
-        }
-        catch (ObjectDisposedException)
-        {
-            // Another thread has released or detached it.
-            return null;
         }
     }
 }

@@ -83,6 +83,10 @@ impl Engine {
             match self.machine.poll() {
                 Output::Event(event) => self.apply(event),
                 Output::Request { op, request, respond_by } => {
+                    // A quorum can only be won by its latest attempt, whichever node answers last.
+                    if let Some(attempt) = request.quorum_attempt() {
+                        self.nonce = Some(attempt);
+                    }
                     let entry = self.entry(now, op, request, respond_by);
                     let has_future = self.send(now, entry, inbox, batch.as_deref_mut());
                     if has_future {
@@ -200,7 +204,7 @@ impl Engine {
             Ok(response) => {
                 let contended = response.contended();
                 let old_deadline = self.machine.deadline(now);
-                self.note_nonce(now, &entry.request, &response);
+                self.note_nonce(now, &response);
                 self.machine.respond(now, op, response);
 
                 if let Some(old_deadline) = old_deadline
@@ -229,9 +233,9 @@ impl Engine {
     }
 
     /// Keeps the nonce of the last grant before the lease is held, which is the lease's own.
-    fn note_nonce(&mut self, now: Instant, request: &Request, response: &Response) {
+    fn note_nonce(&mut self, now: Instant, response: &Response) {
         if self.machine.held(now).is_none()
-            && let Some(nonce) = response.granted_nonce().or_else(|| request.quorum_attempt())
+            && let Some(nonce) = response.granted_nonce()
         {
             self.nonce = Some(nonce);
         }

@@ -8,6 +8,7 @@ mod arguments;
 mod background;
 mod blocking;
 mod closing;
+mod confirm;
 mod crowd;
 mod election;
 mod errors;

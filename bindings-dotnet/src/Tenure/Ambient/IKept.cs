@@ -11,9 +11,6 @@ internal interface IKept
     /// <summary>Reads the clock, and returns the error if the lease is lost.</summary>
     Outcome? GetLoss();
 
-    /// <summary>Like <see cref="GetLoss"/>, but may block to ask the store.</summary>
-    Outcome? Confirm() => GetLoss();
-
     /// <summary>Is called when one of its transactions has ended. Returns the release, or null if something else still needs the lease.</summary>
     Task<Outcome>? Leave();
 }

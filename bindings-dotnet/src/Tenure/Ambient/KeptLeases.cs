@@ -134,19 +134,23 @@ internal sealed class KeptLeases
         lock (gate)
             kept = [.. leases];
 
-        // One may expire while the store is asked about another.
-        return FirstLoss(kept, lease => lease.Confirm()) ?? FirstLoss(kept, lease => lease.GetLoss());
-    }
+        // The stores may have dropped a lease unnoticed. A handle is only a number, so one that is closed meanwhile is refused.
+        var grants = kept.OfType<Grant>().Where(grant => !grant.Handle.IsClosed).ToArray();
+        var ids = Array.ConvertAll(grants, grant => (ulong)grant.Handle.DangerousGetHandle());
+        var status = Native.tenure_client_confirm(ids, (nuint)ids.Length, out var index);
+        if (status == Status.LeaseLost)
+            return Describe(grants[index], Outcome.LastError(status));
 
-    private static LeaseLostException? FirstLoss(IKept[] kept, Func<IKept, Outcome?> check)
-    {
         foreach (var lease in kept)
         {
-            if (check(lease) is { } loss)
-                return new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
+            if (lease.GetLoss() is { } loss)
+                return Describe(lease, loss);
         }
         return null;
     }
+
+    private static LeaseLostException Describe(IKept lease, Outcome loss) =>
+        new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
 
     private void Decide(bool commits)
     {

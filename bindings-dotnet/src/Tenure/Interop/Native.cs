@@ -63,7 +63,7 @@ internal static partial class Native
     internal static partial Status tenure_client_end_job(LeaseHandle lease);
 
     [LibraryImport(Name)]
-    internal static partial Status tenure_client_confirm(LeaseHandle lease);
+    internal static partial Status tenure_client_confirm(ulong[] leases, nuint count, out nuint lost);
 
     [LibraryImport(Name)]
     internal static partial Status tenure_client_slot_name(

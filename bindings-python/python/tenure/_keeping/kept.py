@@ -15,7 +15,7 @@ from .._errors import LeaseLost, TenureError
 from .._nesting import Claim
 from .._period import Schedule
 from .._process import completing
-from .._waiting import wait
+from .._waiting import run, wait
 
 # Waits for a release that has begun, and returns what went wrong, if anything.
 Completion = Callable[[], Optional[str]]
@@ -67,10 +67,6 @@ class Kept(abc.ABC):
     def loss(self) -> LeaseLost | None:
         """Return the error to raise if the lease is not valid. This sends no request."""
 
-    def confirm(self) -> LeaseLost | None:
-        """Like `loss`, but this may ask the store."""
-        return self.loss()
-
     @abc.abstractmethod
     def _begin_release(self) -> Completion | None: ...
 
@@ -96,13 +92,14 @@ class KeptLease(Kept):
             loss = "released", "an exception at the edge of a block released the lease"
         return None if loss is None else self._error(loss)
 
-    def confirm(self) -> LeaseLost | None:
-        question = self.native.confirm()
-        try:
-            loss = question.result() if wait(question, self.native.attempt_timeout) else None
-        finally:
-            question.cancel()
-        return self.loss() if loss is None else self._error(loss)
+    @staticmethod
+    def find_loss(leases: list[KeptLease]) -> LeaseLost | None:
+        """Like `loss`, but this asks the stores, which may have dropped a lease unnoticed."""
+        found = run(_native.Lease.find_loss([lease.native for lease in leases]))
+        if found is None:
+            return None
+        index, loss = found
+        return leases[index]._error(loss)
 
     def _begin_release(self) -> Completion | None:
         if self.done_at is not None:

@@ -13,7 +13,7 @@ from weakref import WeakValueDictionary
 from .._connection import Identity
 from .._errors import LeaseLost
 from .._process import flush_events, log
-from .kept import Completion, Kept
+from .kept import Completion, Kept, KeptLease
 
 # Returns a number that orders statements, savepoints, and the starts and ends of leases.
 moment = itertools.count(1).__next__
@@ -101,10 +101,9 @@ class Transaction:
             return self._losses[0].error
 
         leases = self.leases.copy()
-        for lease in leases:
-            if error := lease.confirm():
-                return error
-        # One may have expired while the store was asked about another.
+        renewed = [lease for lease in leases if isinstance(lease, KeptLease)]
+        if renewed and (reported := KeptLease.find_loss(renewed)):
+            return reported
         for lease in leases:
             if error := lease.loss():
                 return error
