@@ -15,6 +15,7 @@ const YEAR: Duration = Duration::from_secs(31_557_600);
 const EXPECTED: &str = "write a duration as 30s, 500ms, 1m30s or 2h, or as a number of seconds";
 const CALENDAR: &str = "months and years have no fixed length, so run a monthly or yearly job with \
     --schedule, as in --schedule '0 3 1 * *'";
+const DECIMALS: &str = "only the last unit may have decimals, and only if it is hours or less";
 const TOO_LONG: &str = "this duration is too long, or has too many decimals";
 /// `jiff` reports a syntax error for more decimals than this, and for a number that overflows.
 const MAX_DIGITS: usize = 9;
@@ -56,6 +57,7 @@ pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     match text.to_ascii_lowercase().parse::<Span>() {
         Ok(span) => length(span).ok_or_else(|| EXPECTED.to_owned()),
         Err(error) if error.is_range() || has_long_number => Err(TOO_LONG.to_owned()),
+        Err(_) if text.contains('.') => Err(format!("{EXPECTED}; {DECIMALS}")),
         Err(_) => Err(EXPECTED.to_owned()),
     }
 }
@@ -196,6 +198,7 @@ mod tests {
     fn refuses_with_the_cause() {
         for (cause, spellings) in [
             ("ambiguous", "1M|1 M|1h30M|1M30s|1,500ms"),
+            ("may have decimals", "1.5d|0.5w|1.5h30m"),
             ("a month", "P1M|P1Y|+p1m"),
             ("negative", "-1|-1s"),
             ("longer than zero", "0|0s|0.0|PT0S|00:00:00"),
