@@ -8,7 +8,8 @@ use super::example::{self, Example};
 use crate::python;
 
 /// Selects the tests that run an example, by the name of the test or of its file.
-const TESTS: &str = "guide or readme or front_page or test_examples or test_the_first_example";
+const TESTS: &str = "guide or readme or front_page or test_examples or test_the_first_example \
+    or lost_at_once_and_can_be_acquired_again or pglock_exclude or a_lock_on_hashtext";
 
 pub(super) fn build() -> Result<()> {
     python::debug_package()?;
