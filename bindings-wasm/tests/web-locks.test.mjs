@@ -77,7 +77,7 @@ test("an abort between the grant and the callback releases the lease", limit, as
   }
 });
 
-test("what worked in 0.1.0 is accepted, although the standard refuses it", limit, async () => {
+test("names and options that are unambiguous are accepted, although the standard refuses them", limit, async () => {
   const locks = new LockManager(memory(), { ttl: "5000" });
   assert.equal(await locks.request("-nightly", nameOf), "-nightly");
   assert.equal(await locks.request("a", { ifAvailable: true, signal: new AbortController().signal }, nameOf), "a");

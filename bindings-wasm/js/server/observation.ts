@@ -49,7 +49,7 @@ async function describe(held: Held | undefined, user: User | undefined, context:
   };
 }
 
-/** An older `LockObject` has no records, and their table may be missing or closed. Each grant reports that. */
+/** The table of records may be missing or closed. Each grant reports that. */
 function read(names: string[], { store, backend }: Context, withoutRecord: typeof readLock, ifForbidden?: IfForbidden) {
   const signal = AbortSignal.timeout(DIRECT_TIMEOUT);
   return backend.read(names, signal, ifForbidden).catch((error: unknown) => {
