@@ -1,6 +1,7 @@
 //! A server process that a test starts, kills, suspends and restarts.
 
 use std::{
+    collections::BTreeSet,
     fmt, fs,
     fs::File,
     hash::{BuildHasher as _, RandomState},
@@ -8,6 +9,7 @@ use std::{
     net::{Ipv4Addr, TcpListener},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::{Mutex, PoisonError},
     thread::sleep,
     time::Duration,
 };
@@ -222,20 +224,26 @@ fn folder() -> Result<TempDir> {
 }
 
 /// Returns `N` different ports that are free now.
+///
+/// None was chosen recently, because the client of a killed server must not reach another test's.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N]> {
+    static CHOSEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let mut chosen = CHOSEN.lock().unwrap_or_else(PoisonError::into_inner);
+    if chosen.len() as u64 > PORT_COUNT / 2 {
+        chosen.clear();
+    }
+
     let mut ports = [0; N];
-    // The ports stay bound until all are chosen, so that none is chosen twice.
-    let mut listeners = Vec::new();
     for port in &mut ports {
-        let listener = loop {
+        loop {
             let random = RandomState::new().hash_one(());
             *port = u16::try_from(FIRST_PORT + random % PORT_COUNT)?;
             match TcpListener::bind((Ipv4Addr::LOCALHOST, *port)) {
-                Err(error) if error.kind() == ErrorKind::AddrInUse => {}
-                bound => break bound?,
+                Ok(_) if chosen.insert(*port) => break,
+                Err(error) if error.kind() != ErrorKind::AddrInUse => return Err(error.into()),
+                _ => {}
             }
-        };
-        listeners.push(listener);
+        }
     }
     Ok(ports)
 }
