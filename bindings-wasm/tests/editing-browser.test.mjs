@@ -24,7 +24,8 @@ const becomes = (tab, code) => until(() => evaluate(tab, code).catch(() => false
 const text = (tab) => evaluate(tab, 'document.querySelector("textarea").value');
 
 function click(tab, label) {
-  const isIt = `(one) => one.textContent === "${label}" && !one.disabled && (one.click(), true)`;
+  const isUsable = "!one.disabled && one.checkVisibility()";
+  const isIt = `(one) => one.textContent === "${label}" && ${isUsable} && (one.click(), true)`;
   return becomes(tab, `[...document.querySelectorAll("button, a")].some(${isIt})`);
 }
 
