@@ -129,10 +129,11 @@ fn certificates(config: &Config) -> Vec<Vec<u8>> {
 /// Converts an error of `kube`. The standard output of an `auth-provider`'s command may hold a
 /// secret, and is never quoted.
 fn kube_error(error: Error) -> StoreError {
-    let Error::Auth(AuthError::AuthExecRun { status, out, .. }) = error else {
+    let Error::Auth(AuthError::AuthExecRun { out, .. }) = error else {
         return login_error(&error.to_string());
     };
-    login_error(&format!("the plugin failed ({status}): {}", String::from_utf8_lossy(&out.stderr)))
+    let stderr = String::from_utf8_lossy(&out.stderr);
+    login_error(&format!("the plugin failed ({}): {stderr}", out.status))
 }
 
 fn login_error(cause: &str) -> StoreError {
