@@ -25,6 +25,10 @@ function exportsOf(file) {
       found.set(alias ?? name, theirs.get(name));
     }
   }
+  // A file may import a name under another, to export it again under its own.
+  for (const [, name, local, path] of text.matchAll(/^import \{ (\w+) as (\w+) \} from "(.*)"/gm)) {
+    if (text.includes(`export { ${local} as ${name} };`)) found.set(name, exportsOf(resolve(file, path)).get(name));
+  }
   const own = new Map();
   for (const [declaration, name] of text.matchAll(DECLARATION)) {
     if (/^export type/m.test(declaration) && !declaration.endsWith(";")) throw new Error(`${file}: ${name} is cut off`);
