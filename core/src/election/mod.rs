@@ -80,6 +80,11 @@ impl Election {
         self.lease.remember(token);
     }
 
+    /// See [`Lease::renew_soon`].
+    pub fn renew_soon(&mut self) {
+        self.lease.renew_soon();
+    }
+
     /// Returns the highest token seen for this election. See [`Lease::highest_token`].
     #[must_use]
     pub const fn highest_token(&self) -> Option<Token> {

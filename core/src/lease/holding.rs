@@ -11,6 +11,9 @@ use crate::{
     RequestKind, Token, config::Timing, micros::Micros,
 };
 
+/// See [`Lease::renew_soon`].
+const SHORTEST_RENEWAL_INTERVAL: Micros = Micros(250_000);
+
 /// The state of a lease that is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Holding {
@@ -118,6 +121,23 @@ impl Holding {
 }
 
 impl Lease {
+    /// Brings the next renewal forward, so that the holder learns early whether the store still has
+    /// the lease. Call it when the connection to a store that may have restarted has ended.
+    ///
+    /// The renewal is sent at least 250 ms after the last, in case the store closes every connection.
+    /// The call does nothing unless the lease is held with a TTL, and never shortens the pause after a
+    /// failure.
+    pub fn renew_soon(&mut self) {
+        if let Phase::Held(holding) = self.phase
+            && let Holding { validity: Validity::Term(ttl), failures: 0, deadline, .. } = holding
+            && let RequestState::At(planned) = self.ttl_request
+        {
+            let last_sent = deadline.before(self.config.usable_micros(ttl));
+            let soon = last_sent.timer_after(SHORTEST_RENEWAL_INTERVAL).max(self.now);
+            self.ttl_request = RequestState::At(planned.min(soon));
+        }
+    }
+
     /// Returns the deadline of a grant whose request was first sent at `sent` (D1, D2).
     fn deadline(&self, sent: Instant, ttl: Micros) -> Instant {
         sent.deadline_after(self.config.usable_micros(ttl))
