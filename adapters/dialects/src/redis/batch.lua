@@ -3,7 +3,7 @@
 -- seniority, which is empty unless it is a waiter's acquire.
 -- Returns the replies, joined by commas. That of a request that failed is empty.
 local try, keys, args = redis.pcall, KEYS, ARGV
-local counter, clock = keys[1], args[2] == 'clock'
+local counter, counts = keys[1], args[2] == 'counter'
 local reservations = counter and string.gsub(counter, '__tenure:1:token', '__tenure:1:next', 1) .. ':'
 local replies = {}
 for i = 2, #keys do
@@ -20,11 +20,11 @@ for i = 2, #keys do
             reply = 'released'
         end
     elseif not value and (seniority == '' or type(try('GET', reservations .. lock)) ~= 'string') then
-        local _, _, token = pcall(grant, lock, counter, nonce, term, clock)
+        local _, _, token = pcall(grant, lock, counter, nonce, term, counts)
         if token then reply = 'granted ' .. token end
     else
         local run = seniority == '' and acquire or acquire_in_turn
-        local ended, result = pcall(run, {lock, counter}, {nonce, term, clock}, value, seniority)
+        local ended, result = pcall(run, {lock, counter}, {nonce, term, counts}, value, seniority)
         if ended and type(result) == 'string' then reply = result end
     end
     replies[i - 1] = reply

@@ -1,8 +1,8 @@
 //! The dialect for Redis and compatible servers, such as Valkey.
 //!
 //! If you have a socket, use [`client`]. The rest of this module is for hosts that have their own
-//! Redis client. They must check the server with [`settings`] before taking locks on it, and close
-//! a connection after a timeout, so that a late reply cannot answer the next request.
+//! Redis client. They must check the server with [`settings`] and [`restart`] before taking locks on it,
+//! and close a connection after a timeout, so that a late reply cannot answer the next request.
 //!
 //! # Storage layout
 //!
@@ -10,10 +10,11 @@
 //! | --- | --- |
 //! | the lock's name | `nonce:token` (32 hexadecimal digits and a decimal number), with a TTL |
 //! | `__tenure:1:token`; in a cluster `__tenure:1:token:{tag}` | the token counter, without a TTL |
+//! | `__tenure:1:run` | the server's `run_id`, by which clients notice a [`restart`] |
 //!
 //! See [`queue`] for FIFO locks, [`shared`] for readers, [`permit`] for semaphores, [`leader`] for
 //! elections, [`quorum`] for RedLock, [`admin`] for operators, and [`Namespace`] for a key prefix
-//! and clock-based tokens.
+//! and the kinds of tokens.
 //!
 //! Tenure and a client that locks with `SET name value NX PX ms` and releases by compare-and-delete
 //! exclude each other. Lock names must not start with [`RESERVED`]. The `1` is the layout's
@@ -72,6 +73,7 @@ pub mod renewals;
 pub mod reservation;
 pub mod resp;
 pub mod rest;
+pub mod restart;
 mod script;
 pub mod settings;
 pub mod shared;

@@ -5,7 +5,7 @@ use super::{
     layout::{COUNTER, beside, has_hash_tag, position},
 };
 
-/// The address options that change a client's commands: a key prefix, and clock-based tokens.
+/// The address options that change a client's commands: a key prefix, and the kind of tokens.
 ///
 /// Start a request as usual, and pass each command through [`apply`](Self::apply) before sending it.
 /// Replies are read as usual. The default value changes nothing.
@@ -19,9 +19,9 @@ use super::{
 /// # Clock tokens
 ///
 /// A token is the greater of the counter plus one and the server's time in microseconds, and the
-/// counter is set to it. Tokens then keep increasing after the server loses data, if every client
-/// uses the option and the server's clock is past the last token. Clients without it can share the
-/// counter. Quorum requests ignore it.
+/// counter is set to it. Tokens then keep increasing after the server loses data, if its clock is past
+/// the last token. They can be [turned off](Self::with_clock_tokens), which keeps tokens small only if
+/// every client of the database and the prefix does so. A quorum's tokens always count.
 ///
 /// ```
 /// use tenure_dialects::redis::{Namespace, Step, inspect};
@@ -36,7 +36,7 @@ use super::{
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Namespace<'p> {
     prefix: &'p [u8],
-    clock_tokens: bool,
+    counter_tokens: bool,
     quorum: bool,
 }
 
@@ -71,13 +71,13 @@ impl<'p> Namespace<'p> {
     }
 
     pub(super) const fn of_valid(prefix: &'p [u8]) -> Self {
-        Self { prefix, clock_tokens: false, quorum: false }
+        Self { prefix, counter_tokens: false, quorum: false }
     }
 
-    /// Sets whether tokens are raised to the server's time.
+    /// Sets whether tokens are raised to the server's time. The default is `true`.
     #[must_use]
     pub const fn with_clock_tokens(self, clock_tokens: bool) -> Self {
-        Self { clock_tokens, ..self }
+        Self { counter_tokens: !clock_tokens, ..self }
     }
 
     /// Returns the namespace for a node of a [`quorum`](super::quorum). A quorum has its own
@@ -138,13 +138,13 @@ impl<'p> Namespace<'p> {
     ) -> Option<Command<'a>> {
         let mut applied = command.clone();
         let runs = |sha1| command.runs(sha1);
-        // Each script takes the word `clock` as its last argument, at a position of its own.
-        if self.clock_tokens && runs(Script::ACQUIRE.sha1) {
-            applied.set_arg(2, Arg::from("clock"));
-        } else if self.clock_tokens && runs(Script::QUEUE.sha1) {
-            applied.set_arg(4, Arg::from("clock"));
-        } else if self.clock_tokens && runs(Script::SHARED.sha1) {
-            applied.set_arg(3, Arg::from("clock"));
+        // Each script takes the word `counter` as its last argument, at a position of its own.
+        if self.counter_tokens && runs(Script::ACQUIRE.sha1) {
+            applied.set_arg(2, Arg::from("counter"));
+        } else if self.counter_tokens && runs(Script::QUEUE.sha1) {
+            applied.set_arg(4, Arg::from("counter"));
+        } else if self.counter_tokens && runs(Script::SHARED.sha1) {
+            applied.set_arg(3, Arg::from("counter"));
         }
         if self.prefix.is_empty() {
             return Some(applied);
@@ -159,17 +159,22 @@ impl<'p> Namespace<'p> {
         let is_read = runs(Script::READ.sha1);
         let is_fence = is_read
             || [Script::INSTALL.sha1, Script::WRITE.sha1, Script::RESET.sha1].into_iter().any(runs);
-        let is_membership =
-            [Script::CENSUS.sha1, Script::FORM.sha1, Script::SEAT.sha1, Script::UNSEAT.sha1]
-                .into_iter()
-                .any(runs);
+        let has_no_lock = [
+            Script::CENSUS.sha1,
+            Script::FORM.sha1,
+            Script::SEAT.sha1,
+            Script::UNSEAT.sha1,
+            Script::RESTART.sha1,
+        ]
+        .into_iter()
+        .any(runs);
         for (index, arg) in applied.keys_mut().iter_mut().enumerate() {
             let key = arg.as_bytes();
             *arg = Arg::borrowed(match index {
                 // A reader's note follows the fence, and the caller's data comes last.
                 _ if is_fence && index > usize::from(is_read) => continue,
                 _ if is_fence && !key.starts_with(RESERVED.as_bytes()) => continue,
-                0 if !is_fence && !is_membership => self.lock_key(key, &mut buffer)?,
+                0 if !is_fence && !has_no_lock => self.lock_key(key, &mut buffer)?,
                 _ => self.own_key(key, &mut buffer)?,
             });
         }
@@ -194,7 +199,7 @@ impl<'p> Namespace<'p> {
     }
 
     pub(super) const fn has_clock_tokens(&self) -> bool {
-        self.clock_tokens
+        !self.counter_tokens
     }
 
     pub(super) fn own_key<'a>(&self, key: &[u8], buffer: &mut &'a mut [u8]) -> Option<&'a [u8]> {
@@ -281,13 +286,14 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_argument_has_a_fixed_position() {
-        let clock = Namespace::default().with_clock_tokens(true);
-        let acquire = sent(clock, start(Layout::Standalone, b"orders", ACQUIRE).1);
-        assert_eq!(acquire[3..], ["orders", "__tenure:1:token", HEX, "30000", "clock"]);
+    fn the_counter_argument_has_a_fixed_position() {
+        let counter = Namespace::default().with_clock_tokens(false);
+        let acquire = sent(counter, start(Layout::Standalone, b"orders", ACQUIRE).1);
+        assert_eq!(acquire[3..], ["orders", "__tenure:1:token", HEX, "30000", "counter"]);
         let client = queue::Client::from_bytes([0; 8]);
-        let release = sent(clock, queue::start(Layout::Standalone, b"a", b"q", client, RELEASE).1);
-        assert_eq!(release[6..], ["release", HEX, "0000000000000000", "", "clock"]);
+        let release =
+            sent(counter, queue::start(Layout::Standalone, b"a", b"q", client, RELEASE).1);
+        assert_eq!(release[6..], ["release", HEX, "0000000000000000", "", "counter"]);
     }
 
     #[test]

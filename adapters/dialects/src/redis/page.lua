@@ -44,7 +44,7 @@ local function confirmed(reply)
     return (string.find(text, 'READONLY') or string.find(text, 'NOREPLICAS')) and probe or reply
 end
 
-local takes = verb == 'take' or verb == 'take-clock'
+local takes = verb == 'take' or verb == 'take-counter'
 if takes and holder == ARGV[5] then return current == token and 'gone' or confirmed('granted ' .. current) end
 if holder ~= nonce or current ~= token then return 'gone' end
 if verb == 'holds' then return confirmed('done') end
@@ -52,7 +52,7 @@ if verb == 'holds' then return confirmed('done') end
 local record, start = records .. nonce, token .. ' tenure:1:nonce=' .. nonce .. '&'
 if takes then
     if not after(record, start .. 'takeable=1&') then return 'gone' end
-    local fault, drawn = grant(lock, KEYS[2], ARGV[5], ARGV[6], verb == 'take-clock')
+    local fault, drawn = grant(lock, KEYS[2], ARGV[5], ARGV[6], verb == 'take-counter')
     if drawn then erase(prefix .. ARGV[2]) end
     return drawn and 'granted ' .. drawn or fault
 end

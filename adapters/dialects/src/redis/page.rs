@@ -60,7 +60,7 @@ pub fn change<'a, A: Ask>(
             }
             Change::Erase(nonce) => ("erase", value, nonce, [none; 3]),
             Change::TakeOver { from: (old, token), nonce, ttl } => {
-                let verb = if namespace.has_clock_tokens() { "take-clock" } else { "take" };
+                let verb = if namespace.has_clock_tokens() { "take" } else { "take-counter" };
                 (verb, layout.counter(lock), old, [number(token), nonce.into(), time_to_live(ttl)?])
             }
         };

@@ -1,8 +1,8 @@
 -- Does ARGV[1] (acquire, renew or release) for the permit whose reader has the nonce ARGV[2] and whose slot has the nonce
 -- ARGV[3], with a TTL of ARGV[4] ms. The last keys are the slots. An acquire also has the counter KEYS[2], the fair queue
 -- KEYS[3], the turnstile KEYS[4] and the semaphore's queue KEYS[5], to which it yields if ARGV[5] is 'yield'. If ARGV[6]
--- is given, tokens are raised to the time.
-local verb, reader, nonce, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[6]
+-- is given, tokens are not raised to the time.
+local verb, reader, nonce, term, counts = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[6]
 local first = verb == 'acquire' and 6 or 2
 
 -- It looks past a free slot, because a repeated request may own a later one.
@@ -52,7 +52,7 @@ end
 local had_slot = token
 local function take_slot()
     local fault
-    if not token then fault, token = grant(KEYS[slot], KEYS[2], nonce, term, clock) end
+    if not token then fault, token = grant(KEYS[slot], KEYS[2], nonce, term, counts) end
     return not token and fault
 end
 -- The slot gets the lower token, as it does with two requests, but is taken only if the reader is admitted.
@@ -62,7 +62,7 @@ local function take_both(...)
     return grant(...)
 end
 
-local reply = share({verb, reader, term, clock}, take_both)
+local reply = share({verb, reader, term, counts}, take_both)
 if not failed(reply) and string.sub(reply, 1, 4) == 'busy' then return reply end
 -- A repeat may find its reader without its slot.
 local fault = failed(reply) and reply or take_slot()

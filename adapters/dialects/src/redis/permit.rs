@@ -92,11 +92,11 @@ impl<'a> Conversation<'a> {
         }
 
         let queue = Arg::from(if request.holds_queue { "" } else { "yield" });
-        let clock = namespace.has_clock_tokens().then(|| Arg::from("clock"));
+        let counter = (!namespace.has_clock_tokens()).then(|| Arg::from("counter"));
         let nonce = request.kind.nonce();
         let slot_nonce = PermitLease::slot_nonce(nonce).into();
         let words = [self.verb.into(), nonce.into(), slot_nonce, self.time_to_live, queue];
-        for word in words.iter().chain(&clock) {
+        for word in words.iter().chain(&counter) {
             arg(word.as_bytes());
         }
         Some(())

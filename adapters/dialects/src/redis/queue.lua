@@ -9,7 +9,7 @@
 -- It runs twice in each turn of a lock. A function that shared these variables would be put together anew every time.
 local call, try, sub = redis.call, redis.pcall, string.sub
 local lock, counter, queue = KEYS[1], KEYS[2], KEYS[3]
-local verb, nonce, client, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
+local verb, nonce, client, term, counts = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
 -- The other keys and the channels have the same prefix as the counter.
 local prefix = sub(counter, 1, string.find(counter, '__tenure:1:', 1, true) - 1)
 local tag = sub(queue, #prefix + 18, #prefix + 24)
@@ -58,7 +58,7 @@ if verb == 'release' or not value then
         -- Skip a waiter that has lost its subscription. Unlike PUBLISH, NUMSUB does not count pattern subscribers.
         local marked = try('DEL', prefix .. MARK .. tag .. next) == 1
         if marked and called ~= client and try('PUBSUB', 'NUMSUB', prefix .. TURN .. called)[2] == 0 then kept = false end
-        if kept then value, token = grant(lock, counter, next, sub(first, 49), clock) end
+        if kept then value, token = grant(lock, counter, next, sub(first, 49), counts) end
     until kept
 
     if token then
@@ -73,7 +73,7 @@ if verb == 'release' or not value then
         if type(freed) == 'table' then return freed end
         try('PUBLISH', prefix .. '__tenure:1:free', lock)
     elseif verb == 'enqueue' and not first then
-        value = grant(lock, counter, nonce, term, clock)
+        value = grant(lock, counter, nonce, term, counts)
     end
     if verb == 'release' then return 'released' end
     if value and value.err then return value end

@@ -93,9 +93,9 @@ pub(super) fn command<'a>(
     let ttl = time_to_live(term)?;
     let waiter = encode(seniority);
     Ok(Some(if namespace.has_clock_tokens() {
-        Command::run(Script::WAITER, keys, [nonce.into(), ttl, waiter, "clock".into()])
-    } else {
         Command::run(Script::WAITER, keys, [nonce.into(), ttl, waiter])
+    } else {
+        Command::run(Script::WAITER, keys, [nonce.into(), ttl, waiter, "counter".into()])
     }))
 }
 

@@ -35,7 +35,7 @@ pub struct Script {
 
 impl Script {
     /// Acquires the lock `KEYS[1]` for the nonce `ARGV[1]` and `ARGV[2]` ms, with a token from the
-    /// counter `KEYS[2]`. If `ARGV[3]` is given, the counter is raised to the server's time in
+    /// counter `KEYS[2]`. Unless `ARGV[3]` is given, the counter is raised to the server's time in
     /// microseconds.
     ///
     /// The counter is incremented first, because scripts are not rolled back and a lock must never
@@ -48,7 +48,7 @@ impl Script {
             include_str!("read_lock.lua"),
             include_str!("acquire.lua")
         ),
-        "b20818d6ca3cc757d12a2034ea462f182ed27956"
+        "0b52b85600e29528f48952ba390f2e07b3814d09"
     );
 
     /// Renews the lock `KEYS[1]`, held by the nonce `ARGV[1]`, for `ARGV[2]` ms. Never creates it,
@@ -67,7 +67,7 @@ impl Script {
         script!(include_str!("release.lua"), "40dc99727d284299d22f43550419073646315889");
 
     /// Like [`ACQUIRE`](Self::ACQUIRE), for a waiter with the seniority `ARGV[3]`, and with clock
-    /// tokens if `ARGV[4]` is given. With only a waiter's ID, it cancels that waiter's
+    /// tokens unless `ARGV[4]` is given. With only a waiter's ID, it cancels that waiter's
     /// [reservation](super::reservation) and wakes the others.
     #[doc(hidden)]
     pub const WAITER: Self = if HAS_CAUSES { Self::WAITER_WITH_CAUSES } else { Self::PLAIN_WAITER };
@@ -82,7 +82,7 @@ impl Script {
             include_str!("reservation.lua"),
             include_str!("waiter.lua")
         ),
-        "7836458fbbea79b1acc152b48daea95023619f5b"
+        "b5578f529382696c9eb9bbb3110d289543ea33b2"
     );
 
     const WAITER_WITH_CAUSES: Self = script!(
@@ -97,7 +97,7 @@ impl Script {
             include_str!("refusal.lua"),
             include_str!("waiter.lua")
         ),
-        "762c9f40974da327f55ee6349155955597db61a0"
+        "dcdc1fd9fcbeced17ef1b21e1e56b88577a98f1a"
     );
 
     /// Acquires and releases a batch of locks, each as its own script would.
@@ -112,13 +112,13 @@ impl Script {
             include_str!("refusal.lua"),
             include_str!("batch.lua")
         ),
-        "76b2111b4d2ab9fb9a108c26f72c55eb9e57f299"
+        "e4599c2e30dc2095c7df839fd26734b79db0d664"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        "0968fcb67196f83f1e66fab90d99883570caecb4"
+        "1207ff3510decdabea1daaff3d7faedcb0a7c64c"
     );
 
     /// Reads the state of a lock.
@@ -168,7 +168,7 @@ impl Script {
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "4759fd2b9cb7ece3bf22ee79a92eb7eb563ca117"
+        "3a7449cb06c22fc4eda825b8faf9a4d4e6e6d5e9"
     );
 
     /// Acquires, renews or releases a semaphore's slot together with a shared lock.
@@ -181,7 +181,7 @@ impl Script {
             "end\n",
             include_str!("permit.lua")
         ),
-        "be2a41516b5ce6fb87cac6bf08904d1dcede7b5b"
+        "8d6e414cd7103ac5140464fd7aadd06a833e1975"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
@@ -207,11 +207,20 @@ impl Script {
     /// Checks, records, reads or takes over the grant of a page. Only the lock endpoint runs it.
     pub(super) const PAGE: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("page.lua")),
-        "d5da9e044ecacc0ebe13200c5f38bb2396415d76"
+        "051c2a5ebab0251a4dca273b134bd57757b2a1f1"
     );
 
+    /// Compares the server's `run_id` with the key `KEYS[1]`, and with the first 16 digits of the one that
+    /// the client knew, `ARGV[1]`. See [`restart`](super::restart).
+    ///
+    /// The server subtracts whole seconds for its uptime, so it may have started up to a second later
+    /// than that suggests. A refused write is ignored, because the next client then comes to the same
+    /// result.
+    pub const RESTART: Self =
+        script!(include_str!("restart.lua"), "ffbb9b46ae8a7971e92e9396570ebaddd2622595");
+
     /// Every public script.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::ACQUIRE,
         Self::RENEW,
         Self::RENEW_MANY,
@@ -236,6 +245,7 @@ impl Script {
         Self::PERMIT,
         Self::BATCH,
         Self::WAITER,
+        Self::RESTART,
     ];
 }
 

@@ -1,5 +1,5 @@
 -- Does ARGV[1] (acquire, renew or release) for the reader with the nonce ARGV[2] and a TTL of ARGV[3] ms. An acquire
--- draws from the counter KEYS[2], raised to the time if ARGV[4] is given, and yields to the fair queue KEYS[3].
+-- draws from the counter KEYS[2], raised to the time unless ARGV[4] is given, and yields to the fair queue KEYS[3].
 local verb, nonce, term = ARGV[1], ARGV[2], ARGV[3]
 local time = try('TIME')
 if failed(time) then return time end

@@ -1,4 +1,10 @@
-local function grant(lock, counter, nonce, term, clock)
+local function grant(lock, counter, nonce, term, counts)
+    local now
+    if not counts then
+        local time = redis.pcall('TIME')
+        if time.err then return redis.error_reply('TENURETIME allow +time, or give every client tokens=counter') end
+        now = time[1] .. string.sub('00000' .. time[2], -6)
+    end
     local raised = redis.pcall('INCR', counter)
     if type(raised) == 'table' then
         for _, fault in ipairs({'WRONGTYPE', 'not an integer', 'overflow'}) do
@@ -7,16 +13,12 @@ local function grant(lock, counter, nonce, term, clock)
         return raised
     end
     if raised < 1 then return redis.error_reply('TENURECOUNTER ' .. counter) end
-    local token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
-    if clock then
-        local time = redis.pcall('TIME')
-        if time.err then return time end
-        local now = time[1] .. string.sub('00000' .. time[2], -6)
-        if tonumber(now) > raised then
-            local set = redis.pcall('SET', counter, now)
-            if set.err then return set end
-            token = now
-        end
+    local token = now
+    if now and now + 0 > raised then
+        local set = redis.pcall('SET', counter, now)
+        if set.err then return set end
+    else
+        token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
     end
     local value = nonce .. ':' .. token
     local set = redis.pcall('SET', lock, value, 'PX', term)
@@ -77,7 +79,7 @@ end
 -- seniority, which is empty unless it is a waiter's acquire.
 -- Returns the replies, joined by commas. That of a request that failed is empty.
 local try, keys, args = redis.pcall, KEYS, ARGV
-local counter, clock = keys[1], args[2] == 'clock'
+local counter, counts = keys[1], args[2] == 'counter'
 local reservations = counter and string.gsub(counter, '__tenure:1:token', '__tenure:1:next', 1) .. ':'
 local replies = {}
 for i = 2, #keys do
@@ -94,11 +96,11 @@ for i = 2, #keys do
             reply = 'released'
         end
     elseif not value and (seniority == '' or type(try('GET', reservations .. lock)) ~= 'string') then
-        local _, _, token = pcall(grant, lock, counter, nonce, term, clock)
+        local _, _, token = pcall(grant, lock, counter, nonce, term, counts)
         if token then reply = 'granted ' .. token end
     else
         local run = seniority == '' and acquire or acquire_in_turn
-        local ended, result = pcall(run, {lock, counter}, {nonce, term, clock}, value, seniority)
+        local ended, result = pcall(run, {lock, counter}, {nonce, term, counts}, value, seniority)
         if ended and type(result) == 'string' then reply = result end
     end
     replies[i - 1] = reply

@@ -1,4 +1,10 @@
-local function grant(lock, counter, nonce, term, clock)
+local function grant(lock, counter, nonce, term, counts)
+    local now
+    if not counts then
+        local time = redis.pcall('TIME')
+        if time.err then return redis.error_reply('TENURETIME allow +time, or give every client tokens=counter') end
+        now = time[1] .. string.sub('00000' .. time[2], -6)
+    end
     local raised = redis.pcall('INCR', counter)
     if type(raised) == 'table' then
         for _, fault in ipairs({'WRONGTYPE', 'not an integer', 'overflow'}) do
@@ -7,16 +13,12 @@ local function grant(lock, counter, nonce, term, clock)
         return raised
     end
     if raised < 1 then return redis.error_reply('TENURECOUNTER ' .. counter) end
-    local token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
-    if clock then
-        local time = redis.pcall('TIME')
-        if time.err then return time end
-        local now = time[1] .. string.sub('00000' .. time[2], -6)
-        if tonumber(now) > raised then
-            local set = redis.pcall('SET', counter, now)
-            if set.err then return set end
-            token = now
-        end
+    local token = now
+    if now and now + 0 > raised then
+        local set = redis.pcall('SET', counter, now)
+        if set.err then return set end
+    else
+        token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
     end
     local value = nonce .. ':' .. token
     local set = redis.pcall('SET', lock, value, 'PX', term)
@@ -102,7 +104,7 @@ end
 
 local function share(ARGV, grant)
 -- Does ARGV[1] (acquire, renew or release) for the reader with the nonce ARGV[2] and a TTL of ARGV[3] ms. An acquire
--- draws from the counter KEYS[2], raised to the time if ARGV[4] is given, and yields to the fair queue KEYS[3].
+-- draws from the counter KEYS[2], raised to the time unless ARGV[4] is given, and yields to the fair queue KEYS[3].
 local verb, nonce, term = ARGV[1], ARGV[2], ARGV[3]
 local time = try('TIME')
 if failed(time) then return time end
@@ -140,8 +142,8 @@ end
 -- Does ARGV[1] (acquire, renew or release) for the permit whose reader has the nonce ARGV[2] and whose slot has the nonce
 -- ARGV[3], with a TTL of ARGV[4] ms. The last keys are the slots. An acquire also has the counter KEYS[2], the fair queue
 -- KEYS[3], the turnstile KEYS[4] and the semaphore's queue KEYS[5], to which it yields if ARGV[5] is 'yield'. If ARGV[6]
--- is given, tokens are raised to the time.
-local verb, reader, nonce, term, clock = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[6]
+-- is given, tokens are not raised to the time.
+local verb, reader, nonce, term, counts = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[6]
 local first = verb == 'acquire' and 6 or 2
 
 -- It looks past a free slot, because a repeated request may own a later one.
@@ -191,7 +193,7 @@ end
 local had_slot = token
 local function take_slot()
     local fault
-    if not token then fault, token = grant(KEYS[slot], KEYS[2], nonce, term, clock) end
+    if not token then fault, token = grant(KEYS[slot], KEYS[2], nonce, term, counts) end
     return not token and fault
 end
 -- The slot gets the lower token, as it does with two requests, but is taken only if the reader is admitted.
@@ -201,7 +203,7 @@ local function take_both(...)
     return grant(...)
 end
 
-local reply = share({verb, reader, term, clock}, take_both)
+local reply = share({verb, reader, term, counts}, take_both)
 if not failed(reply) and string.sub(reply, 1, 4) == 'busy' then return reply end
 -- A repeat may find its reader without its slot.
 local fault = failed(reply) and reply or take_slot()

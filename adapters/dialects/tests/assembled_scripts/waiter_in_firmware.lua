@@ -1,4 +1,10 @@
-local function grant(lock, counter, nonce, term, clock)
+local function grant(lock, counter, nonce, term, counts)
+    local now
+    if not counts then
+        local time = redis.pcall('TIME')
+        if time.err then return redis.error_reply('TENURETIME allow +time, or give every client tokens=counter') end
+        now = time[1] .. string.sub('00000' .. time[2], -6)
+    end
     local raised = redis.pcall('INCR', counter)
     if type(raised) == 'table' then
         for _, fault in ipairs({'WRONGTYPE', 'not an integer', 'overflow'}) do
@@ -7,16 +13,12 @@ local function grant(lock, counter, nonce, term, clock)
         return raised
     end
     if raised < 1 then return redis.error_reply('TENURECOUNTER ' .. counter) end
-    local token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
-    if clock then
-        local time = redis.pcall('TIME')
-        if time.err then return time end
-        local now = time[1] .. string.sub('00000' .. time[2], -6)
-        if tonumber(now) > raised then
-            local set = redis.pcall('SET', counter, now)
-            if set.err then return set end
-            token = now
-        end
+    local token = now
+    if now and now + 0 > raised then
+        local set = redis.pcall('SET', counter, now)
+        if set.err then return set end
+    else
+        token = raised < 2^31 and string.format('%d', raised) or redis.call('GET', counter)
     end
     local value = nonce .. ':' .. token
     local set = redis.pcall('SET', lock, value, 'PX', term)

@@ -186,7 +186,8 @@ impl<T: AsRef<[u8]>> Handshake<T> {
         let settings = &self.settings;
         let unless = |is_known, commands| if is_known { 0 } else { commands & !self.requested };
         let mode = unless(settings.is_single_server(), INFO_SERVER | INFO_CLUSTER);
-        let storage = unless(settings.knows_policy(), INFO_MEMORY)
+        let knows_eviction = settings.knows_policy() && !settings.lacks_memory_limit();
+        let storage = unless(knows_eviction, INFO_MEMORY)
             | unless(settings.append_only.is_some(), INFO_PERSISTENCE);
         // All four sections together could exceed 4 KiB.
         let sections = if mode == 0 { storage } else { mode };
@@ -213,7 +214,7 @@ impl<T: AsRef<[u8]>> Handshake<T> {
         if self.settings.layout() != Layout::Standalone {
             return Err(Error::Cluster);
         }
-        if let Some(issue) = self.settings.concerns().find(|issue| issue.is_unsafe()) {
+        if let Some(issue) = self.settings.refusal() {
             return Err(Error::Unsafe(issue));
         }
 
@@ -238,7 +239,7 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
         self.pending = login | ALWAYS | (self.requested & INFO_MEMORY);
         self.requested = self.pending;
 
-        self.settings = Settings::default();
+        self.settings = self.options.settings();
         self.settings.append_only = self.accepted.and_then(|old| old.settings.append_only);
         self.is_resp3 = false;
         self.client_id = 0;

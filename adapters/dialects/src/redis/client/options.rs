@@ -1,6 +1,6 @@
 use core::fmt;
 
-use crate::redis::{InvalidPrefix, Namespace};
+use crate::redis::{InvalidPrefix, Namespace, settings::Settings};
 
 /// The options of a connection. All clients of a lock must use the same database, prefix and kind of
 /// tokens.
@@ -14,12 +14,20 @@ pub struct Options<T> {
     pub(super) database: u32,
     prefix: Option<T>,
     clock_tokens: bool,
+    allows_eviction: bool,
 }
 
 impl<T: AsRef<[u8]>> Options<T> {
     /// Returns the options of the address `redis://HOST`: no login, database 0 and no prefix.
     pub const fn new() -> Self {
-        Self { user: None, password: None, database: 0, prefix: None, clock_tokens: false }
+        Self {
+            user: None,
+            password: None,
+            database: 0,
+            prefix: None,
+            clock_tokens: true,
+            allows_eviction: false,
+        }
     }
 
     /// Sets the login. An empty `user` is `default`. If both are empty, there is no login.
@@ -42,19 +50,38 @@ impl<T: AsRef<[u8]>> Options<T> {
         Ok(Self { prefix: Some(prefix), ..self })
     }
 
-    /// Turns on [clock tokens](Namespace#clock-tokens), like `?tokens=clock` in an address.
+    /// Selects [clock tokens](Namespace#clock-tokens), which are the default.
     pub fn clock_tokens(self) -> Self {
         Self { clock_tokens: true, ..self }
     }
 
+    /// Makes tokens count from 1, like `?tokens=counter` in an address. They go back if the server
+    /// loses data.
+    pub fn counter_tokens(self) -> Self {
+        Self { clock_tokens: false, ..self }
+    }
+
+    /// Accepts a server that evicts held locks at its memory limit, like `?allow_eviction=true` in an
+    /// address. A lock can then have two holders.
+    pub fn allow_eviction(self) -> Self {
+        Self { allows_eviction: true, ..self }
+    }
+
+    /// Returns the settings from which a self-check starts. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub fn settings(&self) -> Settings {
+        Settings::default().allowing_eviction(self.allows_eviction)
+    }
+
     /// Copies one text at a time, because a `T` can be large.
     pub(super) fn copy_from(&mut self, other: Options<&[u8]>, copy: impl Fn(&[u8]) -> T) {
-        let Options { user, password, database, prefix, clock_tokens } = other;
+        let Options { user, password, database, prefix, clock_tokens, allows_eviction } = other;
         self.user = user.map(&copy);
         self.password = password.map(&copy);
         self.prefix = prefix.map(&copy);
         self.database = database;
         self.clock_tokens = clock_tokens;
+        self.allows_eviction = allows_eviction;
     }
 
     /// Returns the user and the password.
@@ -94,6 +121,7 @@ impl<T: AsRef<[u8]>> fmt::Debug for Options<T> {
             .field("database", &self.database)
             .field("prefix", &format_args!("\"{}\"", self.namespace().prefix().escape_ascii()))
             .field("clock_tokens", &self.clock_tokens)
+            .field("allows_eviction", &self.allows_eviction)
             .finish_non_exhaustive()
     }
 }

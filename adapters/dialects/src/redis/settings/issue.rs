@@ -10,7 +10,8 @@ pub enum SettingsIssue {
     EvictsCounter(EvictionPolicy),
     /// Unsafe: the eviction policy is not a known one, so any key may be evicted.
     UnknownEviction,
-    /// The server may evict keys that have a TTL, which includes held locks.
+    /// The server's policy evicts keys that have a TTL, which includes held locks. It has no memory
+    /// limit, or the client [allows that](super::Settings::allowing_eviction).
     EvictsLocks(EvictionPolicy),
     /// The server does not answer `INFO`.
     InfoHidden,
@@ -41,6 +42,9 @@ pub enum SettingsIssue {
     /// The server is Dragonfly, which can be told not to run scripts atomically, and does not reveal
     /// whether it was.
     Dragonfly,
+    /// Unsafe for acquires: the server evicts held locks when it reaches its memory limit. Renewals
+    /// and releases may go on.
+    EvictsAtLimit(EvictionPolicy),
 }
 
 /// Joins a warning's cause and its explanation. Firmware gets only the cause, to save flash.
@@ -54,9 +58,9 @@ macro_rules! failover {
     ($cause:literal) => {
         warning!(
             $cause,
-            ": replication is asynchronous, so a failover may lose a held lease, grant the lock \
-             to a second holder and repeat its token; to rule that out, use one server without \
-             replicas, or several such servers as a RedLock"
+            ": replication is asynchronous, so a failover may lose a held lease and grant the \
+             lock to a second holder; to rule that out, use one server without replicas, \
+             or several such servers as a RedLock"
         )
     };
 }
@@ -72,7 +76,15 @@ impl SettingsIssue {
                 | Self::EvictsCounter(_)
                 | Self::UnknownEviction
                 | Self::Garnet
+                | Self::EvictsAtLimit(_)
         )
+    }
+
+    /// Returns whether the server is [unsafe](Self::is_unsafe) only for requests that may
+    /// [start a lease](crate::redis::restart::requested_ttl).
+    #[must_use]
+    pub const fn refuses_only_acquires(self) -> bool {
+        matches!(self, Self::EvictsAtLimit(_))
     }
 
     /// Returns a message that names the setting, its effect and the remedy. On a target without an
@@ -86,6 +98,11 @@ impl SettingsIssue {
             }
             Self::Replica => "this server is a replica and takes no locks: connect to its primary",
             Self::EvictsCounter(policy) | Self::EvictsLocks(policy) => policy.text,
+            Self::EvictsAtLimit(_) => warning!(
+                "maxmemory-policy is volatile-*, so at its memory limit the server evicts held locks",
+                ": give locks a separate server, or set noeviction, with which a full cache refuses \
+                 writes; to accept the risk of two holders, add allow_eviction=true"
+            ),
             Self::UnknownEviction => {
                 "maxmemory-policy is not a policy that Tenure knows, so the server may evict held \
                  locks and the token counter; set it to noeviction"
@@ -101,13 +118,12 @@ impl SettingsIssue {
             ),
             Self::NoAppendOnlyFile => warning!(
                 "there is no append-only file",
-                ": a crash loses what was granted since the last snapshot, and repeats tokens \
-                 unless they are clock tokens; set appendonly to yes and appendfsync to always"
+                ": a crash loses what was granted since the last snapshot; set appendonly to yes \
+                 and appendfsync to always"
             ),
             Self::DelayedSync => warning!(
                 "appendfsync is not always",
-                ": a crash may lose the last second's grants, and repeat tokens unless they are \
-                 clock tokens; set it to always"
+                ": a crash may lose the last second's grants; set it to always"
             ),
             Self::SyncHidden => warning!(
                 "CONFIG GET was refused",
@@ -116,7 +132,7 @@ impl SettingsIssue {
             ),
             Self::PersistenceHidden => warning!(
                 "the server does not reveal whether it has an append-only file",
-                ": a crash may lose grants, and repeat tokens unless they are clock tokens"
+                ": a crash may lose grants"
             ),
             Self::OldVersion => {
                 warning!("this version of Redis is no longer maintained", ": use 6.2 or later")

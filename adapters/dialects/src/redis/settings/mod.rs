@@ -53,6 +53,8 @@ pub struct Settings {
     /// The issue with the eviction policy. `None` means not revealed, and `Some(None)` is
     /// `noeviction`.
     eviction: Option<Option<SettingsIssue>>,
+    has_memory_limit: Option<bool>,
+    allows_eviction: bool,
     has_replicas: Option<bool>,
     /// Whether a Sentinel monitors the server.
     watched: Option<bool>,
@@ -71,6 +73,13 @@ enum Product {
 }
 
 impl Settings {
+    /// Sets whether to accept a server that [evicts held locks](SettingsIssue::EvictsAtLimit), like
+    /// `?allow_eviction=true` in an address. One that may evict the token counter is still refused.
+    #[must_use]
+    pub const fn allowing_eviction(self, allows_eviction: bool) -> Self {
+        Self { allows_eviction, ..self }
+    }
+
     /// Records the RESP2 or RESP3 reply to `query`.
     ///
     /// # Errors
@@ -188,8 +197,27 @@ impl Settings {
     /// Returns whether the token counter is known to survive a crash and a shortage of memory.
     #[must_use]
     pub fn is_durable(&self) -> bool {
-        self.persistence().is_none()
+        self.keeps_every_write()
             && matches!(self.eviction, Some(None | Some(SettingsIssue::EvictsLocks(_))))
+    }
+
+    /// Returns whether the server is known to sync each write to its append-only file.
+    #[must_use]
+    pub const fn keeps_every_write(&self) -> bool {
+        self.persistence().is_none()
+    }
+
+    /// Returns the reason to send the server no request at all.
+    #[must_use]
+    pub fn refusal(&self) -> Option<SettingsIssue> {
+        self.concerns().find(|issue| issue.is_unsafe() && !issue.refuses_only_acquires())
+    }
+
+    /// Returns the reason to send no request that may
+    /// [start a lease](super::restart::requested_ttl), although others may be sent.
+    #[must_use]
+    pub fn refusal_of_acquires(&self) -> Option<SettingsIssue> {
+        self.eviction_issue().filter(|issue| issue.refuses_only_acquires())
     }
 
     /// Returns whether another server may take this one's place, as far as its settings show.
@@ -200,7 +228,8 @@ impl Settings {
 
     /// Returns every reason to refuse the server, followed by every warning.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
-        let eviction = self.eviction.unwrap_or(Some(SettingsIssue::EvictionHidden));
+        let hidden = Some(SettingsIssue::EvictionHidden);
+        let eviction = if self.knows_policy() { self.eviction_issue() } else { hidden };
         // In a cluster, a replica redirects requests to its primary.
         let replica = (self.replica && !self.cluster).then_some(SettingsIssue::Replica);
         let product = (self.product == Product::Dragonfly).then_some(SettingsIssue::Dragonfly);
@@ -214,7 +243,7 @@ impl Settings {
             let version = is_old.then_some(SettingsIssue::OldVersion);
             [replica, eviction, product, self.persistence(), version, self.failover()]
         } else {
-            [replica, self.eviction.flatten(), product, Some(SettingsIssue::InfoHidden), None, None]
+            [replica, self.eviction_issue(), product, Some(SettingsIssue::InfoHidden), None, None]
         };
         issues.into_iter().flatten()
     }
@@ -237,6 +266,23 @@ impl Settings {
 
     pub(super) const fn read_version(&mut self, version: &[u8]) {
         self.old_version = is_older_than_6_2(version);
+    }
+
+    /// Returns whether the memory limit decides about a refusal, and has not been read.
+    pub(super) fn lacks_memory_limit(&self) -> bool {
+        self.has_memory_limit.is_none() && self.refusal_of_acquires().is_some()
+    }
+
+    /// A server that hides its memory limit is assumed to have one.
+    fn eviction_issue(&self) -> Option<SettingsIssue> {
+        let issue = self.eviction.flatten()?;
+        let is_accepted = self.allows_eviction || self.has_memory_limit == Some(false);
+        if let SettingsIssue::EvictsLocks(policy) = issue
+            && !is_accepted
+        {
+            return Some(SettingsIssue::EvictsAtLimit(policy));
+        }
+        Some(issue)
     }
 
     const fn persistence(&self) -> Option<SettingsIssue> {
@@ -276,6 +322,10 @@ impl Settings {
             _ if is("role") => self.replica = value == b"slave" || value == b"replica",
             _ if is("connected_slaves") => self.has_replicas = Some(value != b"0"),
             _ if is("aof_enabled") => self.append_only = Some(value == b"1"),
+            // A cluster's client passes the reply of each node.
+            _ if is("maxmemory") => {
+                self.has_memory_limit = self.has_memory_limit.max(Some(value != b"0"));
+            }
             _ if is("maxmemory_policy") => self.read_policy(value),
             _ => {}
         }

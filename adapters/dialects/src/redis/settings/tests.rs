@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use super::{super::resp, *};
 
 /// The reply to `INFO` from a server with safe settings.
-const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory_policy:noeviction\r\n\
+const GOOD: &str = "# Server\r\nredis_version:7.0.15\r\nmaxmemory:0\r\n\
+                    maxmemory_policy:noeviction\r\n\
                     role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\ncluster_enabled:0\r\n";
 
 fn decode(reply: &str) -> Value<'_> {
@@ -83,6 +84,26 @@ fn a_policy_that_may_evict_the_counter_is_refused() {
         let [issue] = concerns(settings)[..] else { panic!("{policy}") };
         assert_eq!((issue.is_unsafe(), settings.is_durable()), (refused, !refused), "{policy}");
         assert!(issue.text().contains(policy) && issue.text().contains("noeviction"));
+    }
+}
+
+#[test]
+fn a_volatile_policy_with_a_memory_limit_refuses_only_acquires() {
+    for limit in ["maxmemory:8388608", ""] {
+        let info = GOOD.replace("maxmemory:0", limit);
+        assert_eq!(concerns(settings_of(&info)), []);
+
+        let settings = settings_of(&info.replace("noeviction", "volatile-lru"));
+        let [issue] = concerns(settings)[..] else { panic!("{limit}") };
+        assert!(issue.is_unsafe() && issue.text().contains("allow_eviction=true"));
+        assert_eq!((settings.refusal(), settings.refusal_of_acquires()), (None, Some(issue)));
+
+        let allowed = settings.allowing_eviction(true);
+        assert!(matches!(concerns(allowed)[..], [SettingsIssue::EvictsLocks(_)]));
+        assert_eq!(allowed.refusal_of_acquires(), None);
+
+        let any_key = settings_of(&info.replace("noeviction", "allkeys-lru"));
+        assert!(any_key.allowing_eviction(true).refusal().is_some());
     }
 }
 
