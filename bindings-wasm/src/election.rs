@@ -15,7 +15,11 @@ use crate::{
     vocabulary::Micros,
 };
 
-driven!(Election);
+driven!(Election {
+    fn renew_soon(&mut self) {
+        self.renew_soon();
+    }
+});
 #[cfg(feature = "redlock_election")]
 driven!(QuorumElection<3>, QuorumElection<5>);
 

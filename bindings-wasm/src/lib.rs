@@ -59,6 +59,8 @@ mod record;
 mod redis;
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod reservation;
+#[cfg(feature = "redis")]
+mod restart;
 #[cfg(feature = "server")]
 mod server;
 mod settings;

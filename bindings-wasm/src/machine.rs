@@ -30,6 +30,9 @@ pub(crate) trait Driven {
     /// Only a `Lease` reserves, and so polls often.
     fn poll_soon(&mut self) {}
 
+    /// A quorum outlasts the restart of a node, so it renews as planned.
+    fn renew_soon(&mut self) {}
+
     /// Only a `Lease` can be detached. JavaScript refuses the others first.
     fn detach(&mut self, _now: Instant) -> Poll<Result<Detached, DetachError>> {
         Poll::Ready(Err(DetachError::NotHeld))
@@ -73,6 +76,10 @@ pub(crate) use driven;
 driven!(Lease {
     fn poll_soon(&mut self) {
         self.poll_soon();
+    }
+
+    fn renew_soon(&mut self) {
+        self.renew_soon();
     }
 
     fn detach(&mut self, now: Instant) -> Poll<Result<Detached, DetachError>> {
@@ -123,6 +130,10 @@ impl RawMachine {
 
     pub fn poll_soon(&mut self) {
         self.machine.poll_soon();
+    }
+
+    pub fn renew_soon(&mut self) {
+        self.machine.renew_soon();
     }
 
     /// Returns a `DetachStep`.

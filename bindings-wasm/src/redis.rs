@@ -114,7 +114,13 @@ js_struct! {
 }
 
 js_struct! {
-    struct RedisSettings: ToJs { concerns: String, cluster: bool }
+    /// What the self-check found. `concerns` omits the reason to refuse only acquires.
+    struct RedisSettings: ToJs {
+        concerns: String,
+        refusal_of_acquires: Option<String>,
+        keeps_every_write: bool,
+        cluster: bool,
+    }
 }
 
 type Redis = Exchange<Vec<String>, RedisAnswer>;
@@ -282,10 +288,10 @@ dialect! {
 
     /// Checks the server's settings, and reports whether it is a cluster.
     fn redis_settings(
-        (): (),
+        allows_eviction: bool,
         exchange: Exchange<Vec<String>, RedisAnswer>,
     ) -> Result<RedisSettings, Stop> {
-        let mut settings = Settings::default();
+        let mut settings = Settings::default().allowing_eviction(allows_eviction);
         for &query in QUERIES {
             let answer = exchange.send(|| query.args().iter().map(|&arg| arg.into()).collect())?;
             // INFO answers with a string, and CONFIG GET with a name and a value.
@@ -305,12 +311,18 @@ dialect! {
             }
         }
 
-        let concerns = lines(settings.concerns().map(|issue| {
+        let general = settings.concerns().filter(|issue| !issue.refuses_only_acquires());
+        let concerns = lines(general.map(|issue| {
             let is_replica = issue == SettingsIssue::Replica;
             let severity = if is_replica { REPLICA } else { level(issue.is_unsafe()) };
             (severity, issue.text())
         }));
-        Ok(RedisSettings { concerns, cluster: settings.layout() == Layout::Cluster })
+        Ok(RedisSettings {
+            concerns,
+            refusal_of_acquires: settings.refusal_of_acquires().map(|issue| issue.text().into()),
+            keeps_every_write: settings.keeps_every_write(),
+            cluster: settings.layout() == Layout::Cluster,
+        })
     }
 }
 

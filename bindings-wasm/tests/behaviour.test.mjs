@@ -60,7 +60,7 @@ const ioClient = io(new Redis(url));
 const stores = {
   "built-in client": [on(url), url],
   "built-in client, fair": [on(`${url}?queue=fair`), `${url}?queue=fair`],
-  "built-in client, prefix and clock": [on(`${url}/2?prefix=a:&tokens=clock`), `${url}/2?prefix=a:`],
+  "built-in client, prefix and counter": [on(`${url}/2?prefix=a:&tokens=counter`), `${url}/2?prefix=a:`],
   "built-in client, cluster": [on(cluster[0].url), cluster[1].url],
   "REST, prefix": [on(rest, { token: TOKEN, prefix: "b:" }), `${url}?prefix=b:`, false],
   ioredis: [on(ioClient), url],

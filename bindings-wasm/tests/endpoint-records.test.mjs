@@ -37,7 +37,7 @@ describe("take-overs", { concurrency: 4 }, () => {
     "Redis ACL": onRedis,
     "Redis cluster": redis(cluster[0].url, quiet),
     "Redis cluster, prefix": redis(`${cluster[0].url}?prefix=a:`, quiet),
-    "Redis REST, prefix, clock": redis(rest, { ...quiet, token: TOKEN, prefix: "b:", tokens: "clock" }),
+    "Redis REST, prefix, counter": redis(rest, { ...quiet, token: TOKEN, prefix: "b:", tokens: "counter" }),
     "PostgreSQL grants": onPostgres,
     "postgres.js": postgres(postgresJs(database.url, { idle_timeout: 1 }), quiet),
   };
@@ -169,8 +169,9 @@ test("Redis: other keys are listed as held, and a take-over draws a clock token"
   await Promise.all([server.cli("set", "lock:text", "secret"), server.cli("hset", "lock:hash", "a", "secret")]);
   const app = site(onRedis, "lock:clock");
   assert.deepEqual((await app.list("Bob", ["lock:text", "lock:hash"])).locks, [{ state: "held" }, { state: "held" }]);
-  const clocked = site(redis(`${server.url}?tokens=clock`, quiet), "lock:clock");
-  assert.ok((await clocked.takeOver("Bob", await app.edit("Alice"))).token > 1e15);
+  const { token } = await app.takeOver("Bob", await app.edit("Alice"));
+  assert.ok(token > 1e15);
+  assert.equal((await server.cli("get", "lock:clock")).split(":")[1], token);
 });
 
 test("Redis: one odd value or forbidden key fails no list, and is observed as by a direct client", limit, async () => {

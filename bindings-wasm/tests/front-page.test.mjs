@@ -29,7 +29,7 @@ test("the README's example acquires the lock, releases it and exits", limit, asy
 
   const { stdout } = await run({ [REDIS]: server.url });
 
-  assert.equal(stdout, "working with token 1\n");
+  assert.equal(stdout, `working with token ${await server.cli("get", "__tenure:1:token")}\n`);
   assert.equal(await server.cli("exists", "nightly"), "0");
 });
 

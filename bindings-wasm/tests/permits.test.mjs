@@ -187,7 +187,7 @@ const cases = {
   },
 };
 
-const prefixed = `${server.url}?prefix=shop:&tokens=clock`;
+const prefixed = `${server.url}?prefix=shop:&tokens=counter`;
 const stores = {
   Redis: [() => redis(server.url, quiet), server.url],
   "Redis with a prefix": [() => redis(prefixed, quiet), prefixed],

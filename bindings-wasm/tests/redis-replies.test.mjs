@@ -159,6 +159,6 @@ test("a server without users, such as Kvrocks, gets only the password", limit, a
     return locks.request("job", { ifAvailable: true, ttl: 12_000 }, (lease) => lease.token);
   };
 
-  assert.equal(await take(":secret"), 1n);
+  assert.ok(await take(":secret"));
   await assert.rejects(take("app:secret"), ({ cause }) => /wrong number/.test(cause));
 });

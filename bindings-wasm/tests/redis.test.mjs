@@ -10,7 +10,6 @@ import { rootCertificates } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { inspect, promisify } from "node:util";
 
-import { Redis } from "ioredis";
 import { RESP_TYPES, createClient } from "redis";
 import { LockManager, RedisFence, redis, redlock } from "tenure";
 import { breakLock, identify, status } from "tenure/admin";
@@ -19,28 +18,13 @@ import { memory } from "tenure/memory";
 
 import { intercepted, quiet, until } from "./behaviour/helpers.mjs";
 import { inner } from "./inner.mjs";
+import { clients, targets } from "./redis-clients.mjs";
 import { certificates, folder, freePort, startCluster, startRedis, startSentinel } from "./servers.mjs";
 
 const limit = { timeout: 60_000 };
 const take = (store, name = "a", options = {}) =>
   new LockManager(store, quiet).request(name, options, (lease) => lease.token);
 const refusal = (store, name) => take(store, name).then(assert.fail, (error) => error.cause);
-
-/** Each returns a client that is still connecting, and closes it after the test. */
-const clients = {
-  ioredis(t, url, options = {}) {
-    const client = new Redis(url, options).on("error", () => {});
-    t.after(() => client.disconnect());
-    return client;
-  },
-  "node-redis"(t, url, { tls, ...options } = {}) {
-    const client = createClient({ url, ...options, socket: tls }).on("error", () => {});
-    client.connect().catch(() => {});
-    t.after(() => client.isOpen && client.destroy());
-    return client;
-  },
-};
-const targets = { "built-in client": (_, url) => url, ...clients };
 
 const shared = await startRedis();
 const { paths, pem } = await certificates();
@@ -98,8 +82,9 @@ describe("Redis", { concurrency: 4 }, () => {
     const [socket, file] = [join(folder(), "s"), join(folder(), "password")];
     await startRedis({ unixsocket: socket, requirepass: "p@ss" });
     writeFileSync(file, "p@ss\n");
-    assert.equal(await take(`redis+unix://${socket}?db=3&password_file=${file}`), 1n);
-    assert.equal(await take(`unix://:p%40ss@${socket}?db=3`), 2n);
+    // Only clients of one database share a counter.
+    assert.equal(await take(`redis+unix://${socket}?db=3&password_file=${file}&tokens=counter`), 1n);
+    assert.equal(await take(`unix://:p%40ss@${socket}?db=3&tokens=counter`), 2n);
   });
 
   for (const [title, open] of Object.entries(targets)) {
@@ -134,15 +119,16 @@ describe("Redis", { concurrency: 4 }, () => {
       await cli("client", "kill", "type", "normal");
       await cli("script", "flush");
       await subscribed();
+      const { token } = lease;
       lease.check();
       await lease.release();
-      assert.equal(await next, 2n);
+      assert.ok((await next) > token);
       await until(async () => (await cli("pubsub", "channels")) === "");
     });
 
     test(`${title}: a request that gave up during an outage never reaches the server`, limit, async (t) => {
       const port = await freePort();
-      const store = redis(open(t, `redis://127.0.0.1:${port}`), quiet);
+      const store = redis(open(t, `redis://127.0.0.1:${port}`), { tokens: "counter", ...quiet });
       const error = await take(store, "early", { ifAvailable: true, ttl: 60_000 }).catch(({ cause }) => cause);
       assert.deepEqual([error.kind, error.failure.kind], ["unreachable", "notSent"]);
       await startRedis({}, port);
@@ -226,13 +212,6 @@ describe("Redis", { concurrency: 4 }, () => {
     assert.ok((await remaining(600_000)) > 60_000);
   });
 
-  test("clock tokens keep rising after the server loses its data", limit, async () => {
-    const { url, cli } = await startRedis();
-    const before = await take(`${url}?tokens=clock`);
-    await cli("flushall");
-    assert.ok((await take(`${url}?tokens=clock`)) > before);
-  });
-
   test("a cluster is refused where it cannot work, also without INFO", limit, async (t) => {
     const [first, second] = await startCluster();
     const store = redis(clients.ioredis(t, first.url), quiet);
@@ -246,20 +225,6 @@ describe("Redis", { concurrency: 4 }, () => {
 
   test("a Sentinel's own address is refused", limit, async () => {
     assert.match((await refusal((await startSentinel(shared)).url)).message, /Sentinel/);
-  });
-
-  test("an ioredis client that would stay on Sentinel's old primary gets a warning", limit, () => {
-    const sentinel = { name: "main", sentinels: [{ host: shared.host, port: shared.port }] };
-    for (const open of [redis, (client, options) => redlock([shared.url, client, client], options)]) {
-      const warningsFor = (options) => {
-        const warnings = [];
-        open(new Redis({ ...options, lazyConnect: true }), { onWarning: (text) => warnings.push(text) });
-        return warnings.join("\n");
-      };
-      assert.match(warningsFor(sentinel), /^.*`failoverDetector: true`.*$/);
-      assert.equal(warningsFor({ ...sentinel, failoverDetector: true }), "");
-      assert.equal(warningsFor({ port: shared.port }), "");
-    }
   });
 
   test("a RedLock outlasts a minority that fails or loses its data", limit, async () => {

@@ -51,7 +51,7 @@ test("Redis that evicts any key is refused by every entry point until it is fixe
   }
   assert.equal(cli("dbsize"), "0");
   cli("config", "set", "maxmemory-policy", "noeviction");
-  assert.deepEqual([await take(stores[0]), await take(stores[1])], [1n, 2n]);
+  assert.ok((await take(stores[0])) < (await take(stores[1])));
 });
 
 test("a new Redis connection is checked again", limit, async (t) => {
@@ -129,7 +129,7 @@ test("a gateway that truncates replies gets no query that is answered by an arra
     commands.add(JSON.parse(request.body)[0].replace("SHA", ""));
     return request.body === '["INFO"]' ? Response.json({ result: "# Server" }) : fetch(url, request);
   };
-  assert.equal(await tryOnce(redis(rest, { token: TOKEN, fetch: firstLine, ...quiet }), "truncated"), 1n);
+  assert.ok(await tryOnce(redis(rest, { token: TOKEN, fetch: firstLine, ...quiet }), "truncated"));
   assert.deepEqual([...commands], ["INFO", "EVAL"]);
 });
 
@@ -143,14 +143,14 @@ test("a proxy that closes the connection for the check's queries works", limit, 
     server.pipe(client);
   }).listen(0, "127.0.0.1");
   await once(proxy.unref(), "listening");
-  assert.equal(await tryOnce(redis(`redis://127.0.0.1:${proxy.address().port}`, quiet), "proxied"), 1n);
+  assert.ok(await tryOnce(redis(`redis://127.0.0.1:${proxy.address().port}`, quiet), "proxied"));
 });
 
 test("a store that wraps another can pass on a derived call", limit, async (t) => {
   const { tcp } = await ownRedis(t);
   const store = redis(tcp, quiet);
   const derived = (call) => Object.assign(Object.create(call), { lock: `app:${call.lock}` });
-  assert.equal(await tryOnce({ ask: (call) => store.ask(derived(call)) }, "derived"), 1n);
+  assert.ok(await tryOnce({ ask: (call) => store.ask(derived(call)) }, "derived"));
 });
 
 test("etcd with the CORRUPT alarm is refused, also after a failed check", limit, async () => {

@@ -109,7 +109,8 @@ test("stores that differ in address, credentials, options or fetch each check", 
     api.open({ headers: { Tenant: "one" } }),
     api.open({ headers: { Tenant: "two" } }),
     api.open({ prefix: "app:" }),
-    api.open({ tokens: "clock" }),
+    api.open({ tokens: "counter" }),
+    api.open({ allowEviction: true }),
     api.open({ fetch: (...request) => api.fetch(...request) }),
   ];
   for (const [index, store] of others.entries()) assert.ok(await api.isChecked(store), `store ${index}`);

@@ -25,7 +25,7 @@ const [database, cluster, { host }, ...servers] = await Promise.all([
 ]);
 const [{ url, port }] = servers;
 // One store, because a check of the settings over HTTP is slow on a busy machine.
-const rest = redis(await bridge(port), { token: TOKEN, prefix: "b:", tokens: "clock", ...quiet });
+const rest = redis(await bridge(port), { token: TOKEN, prefix: "b:", tokens: "counter", ...quiet });
 const pool = new pg.Pool({ connectionString: database.url, max: 8 });
 await postgres(pool).init();
 const sql = postgresJs(database.url, { max: 4 });

@@ -67,8 +67,15 @@ export interface Store {
   readonly ticketRecorder?: (lock: string, token: Token) => (() => Promise<void>) | undefined;
   /** Set if this process can record and read who holds a lock. Read it with `holdersOf`. @internal */
   readonly holders?: Holders | undefined;
+  /** Set if the store learns when a connection ends. The driver of a lease is in it from its grant on. @internal */
+  readonly renewers?: Set<Renewer> | undefined;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
+}
+
+/** A holder or a leader that wants to learn early whether a restarted server still has its lease. @internal */
+export interface Renewer {
+  renewSoon(): void;
 }
 
 /** A driver's own call, which has not passed through a store that wraps another. */

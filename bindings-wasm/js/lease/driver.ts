@@ -7,7 +7,7 @@ import type { DetachStep, LimitStep } from "../generated/types.js";
 import { type Caller, type CurrentWait, PendingCall } from "../base/pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "../wasm/protocol.js";
 import { isInstance } from "../base/realms.js";
-import type { Store } from "../base/store.js";
+import type { Renewer, Store } from "../base/store.js";
 import type { Config, Held, Instant, Micros, Nonce, OpId, Token } from "../base/vocabulary.js";
 
 /** A call is aborted this long before the machine gives up on it, so that the store can say what went wrong. In µs. */
@@ -74,7 +74,7 @@ interface Flight {
   extraTurns: number;
 }
 
-export class Driver implements Caller {
+export class Driver implements Caller, Renewer {
   readonly lock: string;
   readonly hint = (byTimer?: boolean) => (byTimer === true ? this.#wake("hint") : this.handle({ kind: "hint" }));
   wait: CurrentWait | undefined;
@@ -178,6 +178,12 @@ export class Driver implements Caller {
     return this.#stopped ? undefined : this.#machine.pauseForOthers(elapsed);
   }
 
+  renewSoon(): void {
+    if (this.#stopped) return;
+    this.#machine.renewSoon();
+    this.handle({ kind: "tick" });
+  }
+
   /** Makes the timer, and so renewals and their events, run in the current asynchronous context. */
   restartTimer(): void {
     const { due } = this.#alarm;
@@ -230,6 +236,7 @@ export class Driver implements Caller {
     this.#stopped = true;
     this.#alarm.clear();
     pageDrivers.delete(this);
+    this.store.renewers?.delete(this);
     this.#unwatch();
     this.#finished?.abort();
     this.#endDetach({ kind: "notHeld" });
@@ -295,7 +302,10 @@ export class Driver implements Caller {
       if (output.kind === "request") {
         this.#send(output);
       } else {
-        if (output.event.kind === "acquired") this.#forgetWait();
+        if (output.event.kind === "acquired") {
+          this.#forgetWait();
+          this.store.renewers?.add(this);
+        }
         this.#closed ||= output.event.kind === "closed";
         this.#listener.event(output.event);
       }

@@ -28,7 +28,7 @@ export function stackExchangeString(text: string): string | undefined {
       /^ssl=(true|false)$/i.test(`${name}=${value}`)
     ) {
       given[name] = encodeURIComponent(value);
-    } else if (/^(prefix|queue|tokens|cacert|cert|key|passwordfile)$/.test(name)) {
+    } else if (/^(prefix|queue|tokens|allow_eviction|cacert|cert|key|passwordfile)$/.test(name)) {
       query.push(`${name.replace("file", "_file")}=${encodeURIComponent(value)}`);
     } else if (!IGNORED.test(name) && !/^(checkcertificaterevocation=false|proxy=none)$/i.test(`${name}=${value}`)) {
       throw unsupported(key, value, "remove it, or write redis://:PASSWORD@HOST:PORT/DB");

@@ -8,7 +8,7 @@ import type { Nonce } from "../base/vocabulary.js";
 import type { Waiters } from "./waiters.js";
 
 /** What a store needs for permits in one request. */
-export interface PermitBackend extends Pick<Store, "waiting" | "quantum"> {
+export interface PermitBackend extends Pick<Store, "waiting" | "quantum" | "renewers"> {
   readonly waiters: Waiters | undefined;
   /** Returns the message that announces a lock's release. */
   payload(lock: string): string;

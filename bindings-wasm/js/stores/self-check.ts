@@ -93,6 +93,11 @@ export class SelfCheck {
     return this.#passed.has(connection);
   }
 
+  /** Makes the next request check `connection` again. */
+  forget(connection: object): void {
+    this.#passed.delete(connection);
+  }
+
   /** Passes on a request's wait for a part of the connect, which fails when `signal` aborts. */
   connecting<T>(waiting: Promise<T>, signal: AbortSignal): Promise<T> {
     return this.#everPassed ? waiting : duringFirstConnect(waiting, signal, this.#connectTimeout);

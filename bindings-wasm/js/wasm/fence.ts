@@ -24,8 +24,7 @@ export class StaleTokenError extends Error {
 export function staleToken(offered: Token, highest: Token): StaleTokenError {
   const advice =
     "; either a newer holder has the lock, or two lock stores share this fence, or the store lost data and its " +
-    `tokens went back: in that case, raise the store's token counter above ${highest}, and on Redis add ` +
-    "?tokens=clock to the address";
+    `tokens went back: in that case, raise the store's token counter above ${highest}, or reset the fence`;
   return new StaleTokenError(offered, highest, advice);
 }
 

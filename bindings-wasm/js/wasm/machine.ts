@@ -65,6 +65,11 @@ export abstract class Machine<Input, Output> {
     this.#raw.poll_soon();
   }
 
+  /** Brings the next renewal forward. @internal */
+  renewSoon(): void {
+    this.#raw.renew_soon();
+  }
+
   /** While it is pending, call it again after each `handle`, before `poll`. @internal */
   detach(now: Instant): DetachStep {
     return this.#raw.detach(now);

@@ -12,8 +12,10 @@ const HELD = /^held(?: ([\da-f]{32}) (\d+) (-?\d+) ([^ ]+) (?:(\d+) )?(.*))?$/s;
 
 export function onRedis(server: RedisServer): Backend {
   const options = { checked: true, converse };
-  const send = async (name: string, change: PageChange | undefined, expected: RegExp, signal: AbortSignal) =>
-    parse(await server.run("redis_page", { name, change }, { signal }, options), expected);
+  const send = async (name: string, change: PageChange | undefined, expected: RegExp, signal: AbortSignal) => {
+    const ttl = change?.kind === "takeOver" ? change.ttl : undefined;
+    return parse(await server.run("redis_page", { name, change }, { signal }, { ...options, ttl }), expected);
+  };
 
   async function read(name: string, signal: AbortSignal): Promise<Held | undefined> {
     const [held, nonce, token, remaining, record, edition, value] = await send(name, undefined, HELD, signal);

@@ -5,6 +5,7 @@ import { certificateFile } from "../certificate-file.js";
 import { lastValid, passwordFile } from "../option-file.js";
 import type { Warn } from "../self-check.js";
 import { connectTimeoutIn } from "../timeouts.js";
+import { readUrlOption } from "./choices.js";
 import type { KeyOptions, TlsOptions } from "./options.js";
 
 /** One server, and how to log in to it. */
@@ -28,7 +29,8 @@ export interface RedisAddress {
 }
 
 const SUPPORTED =
-  "supported options: prefix, queue=fair, tokens=clock, connect_timeout, and with rediss:// cacert, cert and key";
+  "supported options: prefix, queue=fair, tokens=counter, allow_eviction=true, connect_timeout, and with " +
+  "rediss:// cacert, cert and key";
 
 const UNVERIFIED = "to skip verification, pass an ioredis client";
 
@@ -74,9 +76,8 @@ export function parseRedisUrl(text: string, tls: TlsOptions | undefined, warn: W
     } else if (name === "queue") {
       if (value !== "fair") throw refuse("there is one kind of queue: write queue=fair");
       keys.queue = value;
-    } else if (name === "tokens") {
-      if (value !== "clock" && value !== "counter") throw refuse("write tokens=clock or tokens=counter");
-      keys.tokens = value;
+    } else if (name === "tokens" || name === "allow_eviction") {
+      readUrlOption(keys, name, value);
     } else if (matters(name)) {
       throw refuse(/verif|insecure|reject/i.test(name) ? `${SUPPORTED}; ${UNVERIFIED}` : SUPPORTED);
     } else if (name !== "protocol" && name !== "connect_timeout") {

@@ -2,11 +2,12 @@
 // would pile up during an outage, and run after the caller has given up.
 import { entropy, toHex } from "../../runtime/entropy.js";
 import { StoreError } from "../../base/errors.js";
-import { onAbort } from "../../base/store.js";
+import { type Renewer, onAbort } from "../../base/store.js";
 import { networkError, permanent, timedOut } from "../failures.js";
 import { unlessAborted } from "../self-check.js";
 import { CONNECT_TIMEOUT } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
+import type { Query } from "./choices.js";
 import { garbledError, isScript } from "./garbled.js";
 import {
   type Answer,
@@ -15,6 +16,7 @@ import {
   type Location,
   type Timeout,
   type Transport,
+  reconnectedError,
   toAnswer,
 } from "./transport.js";
 
@@ -30,11 +32,19 @@ export interface ClientAdapter {
   client: Emitter;
   keyPrefix: string;
   password: unknown;
-  warning?: string | undefined;
+  /** The options in the client's URL. */
+  query: Query;
+  /** Returns the options that a pool reveals only once it is connected. */
+  pooledQuery?: (() => Promise<Query>) | undefined;
+  /** Not so with Sentinel or a cluster. */
+  hasFixedServer: boolean;
   /** The options with which the client would replace a silent connection, unless it has them. */
   missingOptions: string | undefined;
   location(): Location;
-  /** Starts connecting if the client does that lazily. */
+  /** Starts connecting, if the client waits for that. */
+  connect?(): void;
+  /** Closes a client that is Tenure's own. `connect` opens it again. */
+  disconnect?(): void;
   state(): "ready" | "connecting" | "closed";
   send: Send;
   /** The nodes of a cluster. */
@@ -55,11 +65,15 @@ const INTERRUPTIONS = ["ready", "topology-change", "-node", "client-error"];
 export class ClientTransport implements Transport {
   readonly secrets: string[];
   readonly keyPrefix: string;
-  readonly warning: string | undefined;
+  readonly query: Query;
+  readonly pooledQuery: ClientAdapter["pooledQuery"];
+  readonly hasFixedServer: boolean;
+  readonly renewers = new Set<Renewer>();
   readonly timeoutWarning: string | undefined;
   readonly connectTimeout = CONNECT_TIMEOUT;
   readonly location: () => Location;
   readonly #adapter: ClientAdapter;
+  #openStores = 0;
   #connection: ClientConnection | undefined;
   #connecting: Promise<Connection> | undefined;
   /** Counts the events around which a client sends its unanswered commands again. */
@@ -70,7 +84,9 @@ export class ClientTransport implements Transport {
   constructor(adapter: ClientAdapter) {
     this.#adapter = adapter;
     this.keyPrefix = adapter.keyPrefix;
-    this.warning = adapter.warning;
+    this.query = adapter.query;
+    this.pooledQuery = adapter.pooledQuery;
+    this.hasFixedServer = adapter.hasFixedServer;
     this.timeoutWarning =
       adapter.missingOptions &&
       `a request to Redis timed out, and your client keeps a connection that has gone silent: create it with ${adapter.missingOptions}`;
@@ -80,9 +96,24 @@ export class ClientTransport implements Transport {
     for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => (this.#connection = undefined));
     adapter.client.on("ready", () => (this.#garbledKey = undefined));
     for (const event of INTERRUPTIONS) adapter.client.on(event, () => this.#interruptions++);
+
+    // Tenure's own client reconnects only for a request.
+    const reconnections = adapter.disconnect ? ["end"] : ["ready", "topology-change"];
+    const renewSoon = () => this.renewers.forEach((holder) => holder.renewSoon());
+    for (const event of reconnections) adapter.client.on(event, renewSoon);
+  }
+
+  open(): void {
+    this.#openStores++;
+  }
+
+  close(): void {
+    this.#openStores--;
+    if (this.#openStores === 0) this.#adapter.disconnect?.();
   }
 
   connect(_name: string, timeout: Timeout): Connection | Promise<Connection> {
+    this.#adapter.connect?.();
     const state = this.#adapter.state();
     if (state === "ready" && this.#garbledKey !== undefined) return this.#checkOrder(this.#garbledKey, timeout);
     if (state === "ready") return this.#current();
@@ -141,7 +172,7 @@ export class ClientTransport implements Transport {
             const answer = this.#errorReply(error, true);
             if (this.#connection === before) return answer;
             // ioredis sends a command again after it reconnects, so the refusal may be that of a second copy.
-            throw new StoreError({ kind: "unknown" }, "the Redis client reconnected", { kind: "unreachable" });
+            throw reconnectedError();
           };
           const answered = (value: unknown) => {
             settle();

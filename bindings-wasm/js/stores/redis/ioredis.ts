@@ -2,13 +2,16 @@
 import { type Server, addressOf } from "../server-address.js";
 import { KEEPALIVE } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
+import { type Query, queryOf } from "./choices.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
 
 export interface Ioredis extends Emitter {
   status: string;
   options: Server & {
     keyPrefix?: unknown;
+    username?: unknown;
     password?: unknown;
+    db?: unknown;
     socketTimeout?: unknown;
     redisOptions?: { password?: unknown; socketTimeout?: unknown };
     sentinels?: unknown;
@@ -16,6 +19,10 @@ export interface Ioredis extends Emitter {
   };
   condition?: { select?: unknown };
   stream?: { unref?(): void };
+  connector: Connector;
+  reconnectTimeout?: { unref?(): void } | null;
+  /** Only a cluster has them. Each is an object or a URL. */
+  startupNodes?: unknown[];
   call(name: string, args: unknown[]): Promise<unknown>;
   connect(): Promise<unknown>;
   disconnect(): void;
@@ -25,9 +32,12 @@ export interface Ioredis extends Emitter {
   nodes?(role: "all" | "master"): Ioredis[];
 }
 
-const STAYS_ON_OLD_PRIMARY =
-  "this ioredis client stays on the old primary after a Sentinel failover, and can take locks there that others hold " +
-  "on the new one: create it with `failoverDetector: true`";
+/** The part of a client that opens its sockets. */
+interface Connector {
+  connect(...args: unknown[]): Promise<{ unref?(): void }>;
+  /** Only with Sentinel. */
+  connectToSentinel?(endpoint: unknown, options?: object): Ioredis;
+}
 
 export function ioredis(client: Ioredis): ClientAdapter {
   const { options } = client;
@@ -38,20 +48,26 @@ export function ioredis(client: Ioredis): ClientAdapter {
     client,
     keyPrefix,
     password: options.password ?? options.redisOptions?.password,
-    warning: options.sentinels && !options.failoverDetector ? STAYS_ON_OLD_PRIMARY : undefined,
+    query: [...textOptions(options), ...queryOf(...(client.startupNodes ?? []))],
+    hasFixedServer: !options.sentinels && !client.nodes,
     missingOptions: socketTimeout ? undefined : setting,
     location: () => ({
       database: client.condition?.select,
       address: options.sentinels ? undefined : addressOf(options),
     }),
-    state() {
+    connect() {
       if (client.status === "wait") client.connect().catch(() => {});
-      return client.status === "ready" ? "ready" : client.status === "end" ? "closed" : "connecting";
     },
+    state: () => (client.status === "ready" ? "ready" : client.status === "end" ? "closed" : "connecting"),
     send: sender(client, keyPrefix),
     nodes: client.nodes && (() => client.nodes!("all").map((node) => sender(node, ""))),
     subscribe: (channel, listener) => subscribe(client, channel, listener),
   };
+}
+
+/** ioredis merges the query of its URL into its options. */
+function textOptions(options: object): Query {
+  return Object.entries(options).filter(([, value]) => typeof value === "string");
 }
 
 function sender(client: Ioredis, keyPrefix: string): Send {

@@ -25,7 +25,8 @@ const RESET = "when no lock is held, delete the key __tenure:1:quorum on all of 
 
 /** Reads a server's membership, after changing it to `change` if that is given. */
 export function member(server: RedisServer, timeout: Timeout, change?: RedisMember): Promise<RedisMember> {
-  return server.run("redis_member", { name: "", change }, timeout, { checked: true });
+  // Only an acquire asks, so a server that may start no lease is refused before it joins a quorum.
+  return server.run("redis_member", { name: "", change }, timeout, { checked: true, ttl: 0 });
 }
 
 /** The first call needs every server. Later, a majority is enough. */

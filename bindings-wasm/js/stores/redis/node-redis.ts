@@ -1,12 +1,14 @@
 // node-redis 4.6 and later: a client, a pool, a cluster or a Sentinel client.
 import { type Server, addressOf } from "../server-address.js";
 import type { Listener } from "../waiters.js";
+import { queryOf } from "./choices.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
 
 export interface NodeRedis extends Emitter {
   isOpen: boolean;
   isReady?: boolean;
   options?: {
+    url?: unknown;
     password?: unknown;
     database?: unknown;
     socket?: Server & { socketTimeout?: unknown };
@@ -24,6 +26,7 @@ export interface NodeRedis extends Emitter {
   subscribe(channel: string, listener: (payload: string) => void): Promise<unknown>;
   unsubscribe(channel: string, listener: (payload: string) => void): Promise<unknown>;
   /** Of a cluster. */
+  _options?: { rootNodes?: { url?: unknown }[]; defaults?: { url?: unknown } };
   masters?: object[];
   replicas?: object[];
   nodeClient?(node: object): NodeRedis | Promise<NodeRedis>;
@@ -46,8 +49,15 @@ export function nodeRedis(client: NodeRedis): ClientAdapter {
   const toNode = (node: object): Send => {
     return async (command) => (await client.nodeClient!(node)).sendCommand(command);
   };
+  const { rootNodes = [], defaults } = client._options ?? {};
+  const ownQuery = ({ options }: NodeRedis) => queryOf(options?.url);
+  // Only the clients of a pool have its URL.
+  const pooledQuery = client.execute && (() => client.execute!(ownQuery));
   return {
     client,
+    query: [...ownQuery(client), ...queryOf(defaults?.url, ...rootNodes.map(({ url }) => url))],
+    pooledQuery,
+    hasFixedServer: !client.nodeClient && !client.getMasterNode,
     keyPrefix: String(client._keyPrefix ?? ""),
     password: client.options?.password,
     missingOptions: client.options?.socket?.socketTimeout ? undefined : TIMEOUT_OPTIONS,

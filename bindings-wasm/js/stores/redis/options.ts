@@ -21,8 +21,16 @@ export interface KeyOptions {
   prefix?: string | undefined;
   /** With `fair`, waiters acquire a lock in FIFO order. Without it they race. */
   queue?: "fair" | undefined;
-  /** With `clock`, tokens follow the server's time, so they keep rising after it loses data. Default: `counter`. */
+  /**
+   * With `clock`, the default, tokens follow the server's time, so they keep rising after it loses data. With `counter`
+   * they count from 1, if every client of the database and the prefix has the option.
+   */
   tokens?: "counter" | "clock" | undefined;
+  /**
+   * Accepts a server that evicts held locks at its memory limit, where a lock can have two holders. In a URL, write
+   * `allow_eviction=true`. Default: `false`.
+   */
+  allowEviction?: boolean | undefined;
 }
 
 /** Options for a Redis store. `headers`, `fetch` and `token` apply only over HTTP. */

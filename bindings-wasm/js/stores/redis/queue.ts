@@ -4,7 +4,7 @@ import { StoreError } from "../../base/errors.js";
 import type { Call, Store } from "../../base/store.js";
 import type { Nonce } from "../../base/vocabulary.js";
 import { nonceText } from "./last-commands.js";
-import type { RedisServer } from "./server.js";
+import { type RedisServer, optionsFor } from "./server.js";
 
 export function fairQueue(server: RedisServer): Store["ask"] {
   const { waiters, keyspace } = server;
@@ -25,7 +25,7 @@ export function fairQueue(server: RedisServer): Store["ask"] {
     if (isNew) queued.set(nonce, waiters.add(nonceText(request), call.hint));
     let waits = kind !== "release";
     try {
-      const reply = await server.run("redis_lock", { name, request }, call, { checked: kind === "enqueue" });
+      const reply = await server.run("redis_lock", { name, request }, call, optionsFor(request));
       waits &&= reply.kind !== "granted" && reply.kind !== "gone";
       if (waits) waiters?.listen();
       return reply;

@@ -74,9 +74,10 @@ export function redlock(
         // Any other request names a nonce, which another server does not have.
         const checked = request.kind === "lock" || request.kind === "raise";
         const node = known?.nodes[index] ?? (checked ? await identify(index, call) : 0n);
+        const ttl = request.kind === "lock" ? request.term : undefined;
         if (checked) server.waiters?.listen();
         try {
-          return await server.run("redis_node", { name, node, request }, call, { checked });
+          return await server.run("redis_node", { name, node, request }, call, { checked, ttl });
         } catch (error) {
           if (known && error instanceof StoreError && error.code === "TENURENODE") known.nodes[index] = undefined;
           throw error;

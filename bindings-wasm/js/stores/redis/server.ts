@@ -3,19 +3,30 @@ import { whenAborted } from "../../base/abort.js";
 import { entropy } from "../../runtime/entropy.js";
 import { StoreError } from "../../base/errors.js";
 import { isInstance } from "../../base/realms.js";
-import type { Leaders } from "../../base/store.js";
+import type { Leaders, Renewer } from "../../base/store.js";
+import type { Micros, Request } from "../../base/vocabulary.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { firstMessage, run, toSight } from "../converse.js";
-import { kindOf, naming, permanent, withServerError } from "../failures.js";
+import { kindOf, naming, networkError, permanent, withServerError } from "../failures.js";
 import { isReleaseInPage } from "../keepalive.js";
 import { OptionalQueries } from "../optional-queries.js";
-import { type Findings, SelfCheck, type Warn, checkFailed } from "../self-check.js";
+import { SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
+import type { Choices } from "./choices.js";
 import { garbledError } from "./garbled.js";
 import { LastCommands, usualReply } from "./last-commands.js";
+import { Restarts } from "./restarts.js";
 import type { RedisFindings, SharedCheck } from "./shared-check.js";
-import type { Answer, Command, Connection, Location, Timeout, Transport } from "./transport.js";
+import {
+  type Answer,
+  type Command,
+  type Connection,
+  type Location,
+  type Timeout,
+  type Transport,
+  reconnectedError,
+} from "./transport.js";
 
 type Operation =
   | `redis_admin_${"status" | "record" | "break"}`
@@ -38,12 +49,26 @@ type Question<Name extends Operation> = Omit<Dialects[Name]["question"], "keyspa
 interface RunOptions {
   /** Whether the server must pass the self-check first. That must never delay a renewal or a release. */
   checked: boolean;
+  /** Set if the request may start a lease, to the TTL that it asks for. It must be `checked`. */
+  ttl?: Micros | undefined;
   /** Replaces the command's last argument, so that a large value need not pass through the module. */
   value?: string | Uint8Array | undefined;
   /** Sees each answer, and returns what the dialect gets in its place. */
   filter?: (answer: Answer) => Answer;
   /** The caller's own, if it has the operation's module: the store may be from the package's other build. */
   converse?: typeof run;
+}
+
+interface ServerOptions {
+  choices: Choices;
+  /** Replaces `choices` before the first check, if they depend on the URL of a pool. */
+  chooseLater?: (() => Promise<Choices>) | undefined;
+  /** Whether the server is a node of a RedLock. */
+  quorum: boolean;
+  /** Whether its options can be written in its URL. */
+  hasRedisUrl?: boolean;
+  warn: Warn;
+  sharedCheck?: SharedCheck | undefined;
 }
 
 /** How long the other nodes of a cluster have once one is checked, so that one that is down blocks no lock. In ms. */
@@ -53,11 +78,17 @@ const MAX_REDIRECTIONS = 3;
 
 const KINDS = {
   authentication: /^(NOAUTH|WRONGPASS|DENIED)|without any password configured/,
-  permission: /^NOPERM|ACL failure|user executing the script/,
+  permission: /^NOPERM|TENURETIME |ACL failure|user executing the script/,
   overloaded: /^(OOM|BUSY) |max number of clients/,
   unreachable: /^(LOADING|CLUSTERDOWN|MASTERDOWN|MOVED|ASK|TRYAGAIN|NOREPLICAS|MISCONF)|READONLY /,
   invalid_address: /DB index|SELECT is not allowed/,
 };
+
+/** Returns how to run a machine's request. Only one that may start a lease waits for the checks. */
+export function optionsFor(request: Request): RunOptions {
+  const mayStartLease = request.kind === "acquire" || request.kind === "enqueue" || request.kind === "claim";
+  return { checked: mayStartLease, ttl: mayStartLease ? request.term : undefined };
+}
 
 export class RedisServer {
   readonly keyspace: RedisKeyspace;
@@ -71,18 +102,35 @@ export class RedisServer {
   readonly #sharedCheck: SharedCheck | undefined;
   readonly #queries: OptionalQueries;
   readonly #lastCommands: LastCommands;
+  readonly #restarts: Restarts;
+  readonly #findings = new WeakMap<Connection, RedisFindings>();
+  readonly #hasRedisUrl: boolean;
+  #chooseLater: ServerOptions["chooseLater"];
+  #allowsEviction: boolean;
   #isClosed = false;
 
-  constructor(transport: Transport, keyspace: RedisKeyspace, warn: Warn, sharedCheck?: SharedCheck) {
+  constructor(transport: Transport, options: ServerOptions) {
+    const { choices, quorum, warn, sharedCheck } = options;
+    const client = choices.isFair ? 0n : undefined;
+    this.keyspace = { prefix: choices.prefix, clock: hasClockTokens(choices, quorum), quorum, cluster: false, client };
+    this.#allowsEviction = choices.allowsEviction;
+    this.#chooseLater = options.chooseLater;
+    this.#hasRedisUrl = options.hasRedisUrl ?? false;
+
     this.#transport = transport;
-    this.keyspace = keyspace;
-    this.#lastCommands = new LastCommands(keyspace);
+    this.#lastCommands = new LastCommands(this.keyspace);
+    this.#restarts = new Restarts(transport, (...check) => this.#checkRestart(...check), warn);
     this.#warn = warn;
     this.#check = new SelfCheck(warn, transport.connectTimeout);
     this.#sharedCheck = sharedCheck;
     this.#queries = new OptionalQueries(transport.silence);
     this.waiters =
       transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn, transport.connectTimeout);
+    transport.open?.();
+  }
+
+  get renewers(): Set<Renewer> | undefined {
+    return this.#transport.renewers;
   }
 
   get keyPrefix(): string {
@@ -116,7 +164,7 @@ export class RedisServer {
     operation: Name,
     question: Question<Name>,
     timeout: Timeout,
-    { checked, value, filter, converse = run }: RunOptions,
+    { checked, ttl, value, filter, converse = run }: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const { name } = question;
     const request = operation === "redis_lock" ? (question as Question<"redis_lock">) : undefined;
@@ -124,6 +172,7 @@ export class RedisServer {
     for (let redirections = 0; ; redirections++) {
       const connecting = this.#connect(name, timeout);
       const connection = "then" in connecting ? await connecting : connecting;
+      if (this.#mayHaveRestarted(connection)) this.#restarts.using(connection, timeout);
       if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
         await this.#ensure(connection, name, timeout).catch((error: unknown) => {
           // A replaced connection is retired, so its replacement is checked next.
@@ -131,6 +180,12 @@ export class RedisServer {
         });
         // A proxy may close the connection when it gets a query that it does not know.
         if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
+      }
+      if (ttl !== undefined) this.#refuseIfEvicting(connection);
+      const mustNotOverlap = ttl !== undefined && this.#mayHaveRestarted(connection);
+      if (mustNotOverlap) {
+        if (!this.#restarts.isChecked(connection)) await this.#restarts.ensure(connection, timeout);
+        if (!this.#findings.get(connection)?.keepsEveryWrite) this.#restarts.holdBack(connection, ttl);
       }
       // A page that is closed cannot send a second request, so its release brings the script along.
       const withScript = isReleaseInPage(timeout);
@@ -151,6 +206,8 @@ export class RedisServer {
         // A usual reply is awaited too, or it would be accepted before an earlier reply is found to be garbled.
         const result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
         if (connection.isGarbled) throw garbledError();
+        // The client may have sent it again to a server that has restarted. A retry is checked, and gets the same grant.
+        if (mustNotOverlap && last?.repeated) throw reconnectedError();
         // A second copy of a release finds the lease gone, which is no sign of a loss.
         const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
         if (!isRelease || !last?.repeated) return result;
@@ -211,6 +268,41 @@ export class RedisServer {
     return "then" in connection ? this.#check.connecting(connection, timeout.signal) : connection;
   }
 
+  /** Returns whether the restart check applies. */
+  #mayHaveRestarted(connection: Connection): boolean {
+    const { cluster, quorum } = this.keyspace;
+    return Boolean(this.#transport.hasFixedServer) && !cluster && !quorum && !connection.refusal;
+  }
+
+  async #checkRestart(connection: Connection, knew: string | undefined, timeout: Timeout): Promise<string | undefined> {
+    let sent: Command | undefined;
+    let last: Answer | undefined;
+    const send = async (command: Command) => {
+      sent = command;
+      last = await connection.send(command, timeout);
+      return last;
+    };
+
+    try {
+      const hasRun = await run("redis_restart", { keyspace: this.keyspace, knew }, send);
+      return hasRun ? last!.text : undefined;
+    } catch (error) {
+      if (sent && isGarbled(error, last)) connection.garbled?.(sent);
+      throw this.#explained(error, last);
+    }
+  }
+
+  #refuseIfEvicting(connection: Connection): void {
+    const refusal = this.#findings.get(connection)?.refusalOfAcquires;
+    if (!refusal) return;
+
+    // An operator may change the policy next.
+    this.#check.forget(connection);
+    const option = `pass \`allowEviction: true\` to ${this.keyspace.quorum ? "redlock" : "redis"}()`;
+    const message = this.#hasRedisUrl ? refusal : refusal.replace("add allow_eviction=true", option);
+    throw permanent("unsafe_settings", message);
+  }
+
   #firstCommand<Name extends Operation>(operation: Name, question: Question<Name>): string[] | undefined {
     return firstMessage(operation, this.#inKeyspace(question));
   }
@@ -232,7 +324,7 @@ export class RedisServer {
 
   async #ensure(connection: Connection, name: string, timeout: Timeout): Promise<void> {
     const { nodes } = connection;
-    const check = async (signal: AbortSignal) => {
+    const find = async (signal: AbortSignal) => {
       if (nodes) return this.#readCluster(nodes(), signal);
 
       const read = () =>
@@ -241,6 +333,13 @@ export class RedisServer {
         );
       const findings = await (this.#sharedCheck?.run(read) ?? read());
       this.keyspace.cluster ||= findings.cluster;
+      return findings;
+    };
+    const check = async (signal: AbortSignal) => {
+      if (this.#chooseLater) await this.#applyLateChoices(this.#chooseLater);
+      const findings = await find(signal);
+      this.#findings.set(connection, findings);
+      this.#restarts.saw(connection, this.runId);
       return findings;
     };
     try {
@@ -252,6 +351,16 @@ export class RedisServer {
       if (!timeout.signal.aborted) connection.rejected?.();
       throw error;
     }
+  }
+
+  async #applyLateChoices(choose: () => Promise<Choices>): Promise<void> {
+    const choices = await choose().catch((error: unknown) => {
+      if (error instanceof TypeError) throw permanent("invalid_address", error.message);
+      throw networkError("Redis", error, false, this.#transport.secrets);
+    });
+    this.keyspace.clock = hasClockTokens(choices, this.keyspace.quorum);
+    this.#allowsEviction = choices.allowsEviction;
+    this.#chooseLater = undefined;
   }
 
   /** Returns `undefined` if a gateway does not support the query. */
@@ -272,7 +381,7 @@ export class RedisServer {
     let last: Answer | undefined;
     let limited = false;
     let isComplete = true;
-    const settings = await run("redis_settings", undefined, async (query) => {
+    const settings = await run("redis_settings", this.#allowsEviction, async (query) => {
       last = limited ? undefined : await send(query);
       if (!limited && !last) isComplete = false;
       if (query[0] === "INFO") this.runId = /^run_id:(\w+)/m.exec(last?.text ?? "")?.[1];
@@ -287,7 +396,7 @@ export class RedisServer {
   }
 
   /** Replicas count, because they may take over. */
-  async #readCluster(nodes: Connection[], timeout: AbortSignal): Promise<Findings> {
+  async #readCluster(nodes: Connection[], timeout: AbortSignal): Promise<RedisFindings> {
     this.keyspace.cluster = true;
     const stragglers = new AbortController();
     const giveUp = () => stragglers.abort();
@@ -302,7 +411,14 @@ export class RedisServer {
         ? result.value.concerns
         : `wa node of the cluster could not be checked: ${(result.reason as Error).message}`,
     );
-    return { concerns: lines.join("\n") };
+    const found = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
+    return {
+      concerns: lines.join("\n"),
+      refusalOfAcquires: found.find((one) => one.refusalOfAcquires)?.refusalOfAcquires,
+      keepsEveryWrite: false,
+      cluster: true,
+      isComplete: found.length === nodes.length,
+    };
   }
 
   /** Adds the server's error, if `answer` is one. */
@@ -318,6 +434,11 @@ export class RedisServer {
     const text = line.split(", with args beginning with")[0]!;
     return withServerError(error, { kind: kindOf(line, KINDS), code, text }, this.#transport.secrets);
   }
+}
+
+/** A RedLock has its own counters. It refuses `tokens=clock`, and ignores the default. */
+function hasClockTokens({ tokens }: Choices, quorum: boolean): boolean {
+  return quorum ? tokens === "clock" : tokens !== "counter";
 }
 
 /** Returns whether `error` is the dialect's own, for an `answer` that the script never returns. */

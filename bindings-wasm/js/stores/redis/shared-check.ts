@@ -14,6 +14,10 @@ const CAPACITY = 64;
 export interface RedisFindings extends Findings {
   /** A cluster has other keys, so a store that missed this would use another token counter. */
   cluster: boolean;
+  /** Why no lease may start on the server, although other requests may be sent. */
+  refusalOfAcquires?: string | undefined;
+  /** Whether a restart loses no grant. */
+  keepsEveryWrite: boolean;
   /** Whether every query got an answer. A passing failure could otherwise hide a cluster or an unsafe setting. */
   isComplete: boolean;
 }

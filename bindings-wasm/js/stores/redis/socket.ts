@@ -44,6 +44,8 @@ export class RedisSocket implements Connection {
   isReplaced = false;
   isGarbled = false;
   refusal: Answer | undefined;
+  /** Called when it has closed, if it ever worked. */
+  onEnd: (() => void) | undefined;
 
   readonly #created = performance.now();
   readonly #resp = new Resp(builtin("node:buffer").Buffer);
@@ -132,7 +134,10 @@ export class RedisSocket implements Connection {
     socket.setKeepAlive(true, KEEPALIVE);
     socket.on("data", (chunk: Buffer) => this.#decode(chunk));
     socket.on("error", (error) => this.#close(error));
-    socket.on("close", () => this.destroy());
+    socket.on("close", () => {
+      this.destroy();
+      if (this.isOpen && !this.refusal) this.onEnd?.();
+    });
     this.#receive({});
   }
 

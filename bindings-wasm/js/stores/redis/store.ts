@@ -10,7 +10,7 @@ import { redisHolders } from "./holders.js";
 import { openRedis } from "./open.js";
 import type { RedisClient, RedisOptions } from "./options.js";
 import { fairQueue } from "./queue.js";
-import type { RedisServer } from "./server.js";
+import { type RedisServer, optionsFor } from "./server.js";
 import type { Timeout } from "./transport.js";
 
 /**
@@ -21,7 +21,8 @@ import type { Timeout } from "./transport.js";
  * - `https://…` with a `token`, for the REST API of a hosted service.
  *
  * The server's settings are checked before the first lock, and an unsafe server is refused. They are checked again
- * after each reconnection. A gateway that ignores those queries delays the first lock by a second or two.
+ * after each reconnection. A gateway that ignores those queries delays the first lock by a second or two. After a
+ * restart that may have lost locks, acquires wait until the server has run for their TTL, but at most for 30 s.
  *
  * Each store with the built-in client has its own connection, so share the store. Neither that connection when idle nor
  * the one for wake-ups keeps the process alive. If the user may not subscribe, waiters poll, with a warning.
@@ -34,6 +35,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
     waiting: isFair ? "queue" : server.waiters ? "pollAndWatch" : "poll",
     ask,
     backend: { redis: server },
+    renewers: server.renewers,
     nameFault: (name) => wasm().redis_name_fault(name),
     leaders: server.leaders(),
     holders: holdersIn(redisHolders(server), ask),
@@ -58,10 +60,10 @@ function race(server: RedisServer): Store["ask"] {
     waiters,
     payload: (lock) => server.lockKey(lock),
     send: (call, request, seniority) =>
-      server.run("redis_lock", { name: call.lock, request, seniority }, call, { checked: request.kind === "acquire" }),
+      server.run("redis_lock", { name: call.lock, request, seniority }, call, optionsFor(request)),
     async reserve(call, seniority, wait) {
       const question = { name: call.lock, request: call.request, seniority };
-      const { reply, isForeign } = await server.run("redis_reserve", question, call, { checked: true });
+      const { reply, isForeign } = await server.run("redis_reserve", question, call, optionsFor(call.request));
       setPace(wait, isForeign);
       return reply;
     },
@@ -88,10 +90,11 @@ function permits(server: RedisServer, beside: Store["ask"]): Permits {
   const backend: PermitBackend = {
     waiting: server.waiters ? "pollAndWatch" : "poll",
     waiters: server.waiters,
+    renewers: server.renewers,
     payload: (lock) => server.lockKey(lock),
     send(call, permit) {
       const { lock: name, request } = call;
-      return server.run("redis_permit", { name, request, permit }, call, { checked: request.kind === "acquire" });
+      return server.run("redis_permit", { name, request, permit }, call, optionsFor(request));
     },
   };
   return { beside, open: (...permit) => (server.keyspace.cluster ? undefined : openPermit(backend, ...permit)) };
@@ -102,15 +105,15 @@ function sharing(server: RedisServer, isFair: boolean): Sharing {
   const waiters = isFair ? undefined : server.waiters;
   const readers: Store = {
     waiting: waiters ? "pollAndWatch" : "poll",
+    renewers: server.renewers,
     async ask(call) {
       const { lock: name, request } = call;
       if (request.kind === "watch") {
         waiters?.watch(server.lockKey(name), call.hint, call.signal, true);
         return { kind: "watching" };
       }
-      const checked = request.kind === "acquire";
-      if (checked) waiters?.listen();
-      return server.run("redis_reader", { name, request }, call, { checked });
+      if (request.kind === "acquire") waiters?.listen();
+      return server.run("redis_reader", { name, request }, call, optionsFor(request));
     },
   };
   if (isFair) return { readers };

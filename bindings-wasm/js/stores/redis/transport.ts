@@ -1,6 +1,7 @@
 // What the Redis store needs from a way of reaching the server: TCP, HTTP or the user's client.
+import { StoreError } from "../../base/errors.js";
 import { isInstance } from "../../base/realms.js";
-import type { Call } from "../../base/store.js";
+import type { Call, Renewer } from "../../base/store.js";
 import type { Listener } from "../waiters.js";
 
 /** A command's name and arguments. */
@@ -57,8 +58,10 @@ export interface Transport {
   readonly secrets: string[];
   /** The prefix that the user's client is configured with. Commands already contain it. */
   readonly keyPrefix?: string;
-  /** What is unsafe about the options of the user's client. */
-  readonly warning?: string | undefined;
+  /** Whether a connection leads to one fixed server, whose restart can be noticed. Sentinel and REST hide that. */
+  readonly hasFixedServer?: boolean;
+  /** The holders that it tells of each connection that has ended. */
+  readonly renewers?: Set<Renewer>;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
   readonly silence?: number;
   /** In ms. */
@@ -71,8 +74,15 @@ export interface Transport {
   moved?(name: string, error: string): void;
   /** Subscribes to a channel, and returns the server's reply. */
   subscribe?(channel: string, listener: Listener): Promise<Answer>;
-  /** Closes the connections that it opened itself. */
+  /** Called for each store that uses it. That store calls `close` at most once. */
+  open?(): void;
+  /** Closes the connections that it opened itself, unless another store uses them. */
   close?(): void;
+}
+
+/** Returns the error of a request that the user's client may have sent again, on a new connection. */
+export function reconnectedError(): StoreError {
+  return new StoreError({ kind: "unknown" }, "the Redis client reconnected", { kind: "unreachable" });
 }
 
 /** Converts a decoded reply, in any of the forms that clients and REST gateways use. */
