@@ -172,7 +172,7 @@ describe("a restart of Redis", { concurrency: 4 }, () => {
     await acquire(store, "first");
 
     await server.cli("client", "pause", "600000", "write");
-    const rejected = assert.rejects(acquire(store, "a"), { failure: { kind: "unknown" } });
+    const rejected = assert.rejects(acquire(store, "a"), { failure: { kind: "unknown" }, message: /reconnected/ });
     await until(async () => /blocked_clients:1/.test(await server.cli("info", "clients")));
     await server.crash();
     // This loads the script. To a new client of another database, the server looks new.

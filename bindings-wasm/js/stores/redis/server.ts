@@ -201,18 +201,12 @@ export class RedisServer {
         last = await connection.send(command, timeout);
         return filter ? filter(last) : last;
       };
+      let result: Dialects[Name]["result"];
       try {
         const usual = repeated && (usualReply(request!.request, last!) as Dialects[Name]["result"] | undefined);
         // A usual reply is awaited too, or it would be accepted before an earlier reply is found to be garbled.
-        const result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
+        result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
         if (connection.isGarbled) throw garbledError();
-        // The client may have sent it again to a server that has restarted. A retry is checked, and gets the same grant.
-        if (mustNotOverlap && last?.repeated) throw reconnectedError();
-        // A second copy of a release finds the lease gone, which is no sign of a loss.
-        const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
-        if (!isRelease || !last?.repeated) return result;
-        const reply = { kind: "released" };
-        return (operation === "redis_permit" ? { reply } : reply) as typeof result;
       } catch (error) {
         if (sent && isGarbled(error, last)) connection.garbled?.(sent);
         // Not even a refusal shows that this request was not executed.
@@ -223,7 +217,16 @@ export class RedisServer {
         }
         if (redirections === MAX_REDIRECTIONS) throw this.#explained(error, last);
         transport.moved(name, last.error);
+        continue;
       }
+
+      // The client may have sent it again to a server that has restarted. A retry is checked, and gets the same grant.
+      if (mustNotOverlap && last?.repeated) throw reconnectedError();
+      // A second copy of a release finds the lease gone, which is no sign of a loss.
+      const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
+      if (!isRelease || !last?.repeated) return result;
+      const reply = { kind: "released" };
+      return (operation === "redis_permit" ? { reply } : reply) as typeof result;
     }
   }
 
