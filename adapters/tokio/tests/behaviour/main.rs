@@ -17,7 +17,6 @@ mod holdings;
 mod last_try;
 mod local_queue;
 mod many_members;
-mod memory_use;
 #[cfg(feature = "metrics")]
 mod metrics;
 #[cfg(feature = "testing")]

@@ -1,4 +1,7 @@
-//! What leases cost in memory, counted by an allocator.
+//! What leases cost in memory, counted by an allocator. The test has a process of its own, because all
+//! leases of a process share tables, which count for whichever thread makes them grow.
+
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},
@@ -9,7 +12,7 @@ use std::{
 };
 
 use tenure::{
-    Lock,
+    Guard, Lock,
     store::{
         Call, Executing, Failover, Fairness, Fencing, Guarantees, Inspecting, Inspection, LockName,
         Profile, Promise, Reply, RequestKind, Store, Tenancy, Token, Waiting,
@@ -24,25 +27,36 @@ async fn a_held_lease_takes_about_1_100_bytes_and_a_released_one_none() {
         Guarantees::new(Fencing::None, Tenancy::Term, Failover::Impossible, Fairness::None);
     let store = Arc::new(GrantsEverything(guarantees));
 
-    // Hold many leases, with a TTL so long that none is renewed.
+    // The shared tables keep a small size once they have been used.
+    release(hold_many(&store).await).await;
+
     let before = ALLOCATED.get();
-    let mut guards = Vec::new();
-    for number in 0..LEASES {
-        let lock = Lock::builder(Arc::clone(&store), format!("orders:{number:08}"));
-        let lock = lock.ttl(Duration::from_secs(86_400)).build().unwrap();
-        guards.push(lock.acquire().await.unwrap());
-    }
+    let guards = hold_many(&store).await;
     let each = (ALLOCATED.get() - before) / LEASES;
     println!("{each} bytes each");
-    // The count is about 1,130, and varies by a few bytes between runs.
     assert!((500..1_160).contains(&each), "{each} bytes each");
 
     // After the releases, less than one byte for each lease remains.
+    release(guards).await;
+    let left = ALLOCATED.get() - before;
+    assert!(left < LEASES, "{left} bytes are left");
+}
+
+/// Acquires the leases, with a TTL so long that none is renewed.
+async fn hold_many(store: &Arc<GrantsEverything>) -> Vec<Guard> {
+    let mut guards = Vec::new();
+    for number in 0..LEASES {
+        let lock = Lock::builder(Arc::clone(store), format!("orders:{number:08}"));
+        let lock = lock.ttl(Duration::from_secs(86_400)).build().unwrap();
+        guards.push(lock.acquire().await.unwrap());
+    }
+    guards
+}
+
+async fn release(guards: Vec<Guard>) {
     for guard in guards {
         assert!(guard.release().await.confirmed);
     }
-    let left = ALLOCATED.get() - before;
-    assert!(left < LEASES, "{left} bytes are left");
 }
 
 thread_local! {
