@@ -39,6 +39,9 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
         say(&format!("warning: {warning}"));
     }
     let store = store?;
+    if let Some(refusal) = store.guarantees().findings.iter().find(|it| it.refuses_acquires) {
+        return Err(Failure::unavailable(format!("no lock can be acquired: {refusal}")));
+    }
 
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;
     let clock = ClockReading::take().await.map_err(Failure::system)?;

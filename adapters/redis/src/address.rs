@@ -16,6 +16,8 @@ pub(crate) struct Address {
     pub(crate) second_login: Option<Login>,
     pub(crate) database: i64,
     pub(crate) connect_timeout: Duration,
+    /// Whether `allow_eviction=true` is set.
+    pub(crate) allows_eviction: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Executes the requests of locks without a queue.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{fmt, sync::Arc};
 
 use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
@@ -13,6 +13,7 @@ use tenure_support::{
 use tokio::{spawn, time::timeout};
 
 use crate::{
+    connection::Limits,
     conversation::{self, Started},
     holders::HolderRecords,
     key_options::KeyOptions,
@@ -55,7 +56,7 @@ impl Client {
         let lock = call.lock.as_bytes();
         let seniority = call.notices.seniority();
         let start = || reservation::start(namespace, self.layout, lock, call.request, seniority);
-        let (reply, refusal) = self.run(start, call.time_left).await?;
+        let (reply, refusal) = self.run(start, Limits::of(&call)).await?;
         Ok(Answer::explained(reply, refusal))
     }
 
@@ -104,9 +105,9 @@ impl Client {
     pub(crate) fn run<'a, A: Ask>(
         &self,
         start: impl FnOnce() -> Started<'a, A>,
-        time_left: Option<Duration>,
+        limits: Limits,
     ) -> impl Future<Output = Result<A::Reply, StoreError>> {
-        conversation::run(&*self.nodes, &self.keys, start, time_left)
+        conversation::run(&*self.nodes, &self.keys, start, limits)
     }
 
     /// Runs a request outside of a lock attempt, with the default timeout.
@@ -134,6 +135,7 @@ impl Reservable for Client {
             && let Some(connection) = self.nodes.only_connection()
             && let Some(batches) = connection.batches()
         {
+            connection.admit(Limits::of(&call)).await?;
             return batches.execute(&self.keys, call, || self.send_alone(call)).await;
         }
         self.send_alone(call).await

@@ -9,8 +9,8 @@ use std::{
 };
 
 use redis::{Pipeline, Value};
-use tenure_dialects::redis::{ErrorReply, Script, settings::SettingsIssue};
-use tenure_store::{ErrorKind, StoreError};
+use tenure_dialects::redis::{ErrorReply, Script, restart::requested_ttl, settings::SettingsIssue};
+use tenure_store::{Call, ErrorKind, StoreError};
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
@@ -18,6 +18,7 @@ use crate::{
     batches::Batches,
     failure::{before_request, error_in, server_error},
     fallback::{Fallbacks, Request},
+    restarts::{KnownRun, RestartCheck},
     session::Session,
     settings::Report,
     subscriber::Subscriber,
@@ -34,6 +35,7 @@ pub(crate) struct Connection {
     pub(crate) subscriber: Subscriber,
     /// Tasks that end with the connection.
     pub(crate) tasks: JoinSet<()>,
+    restart: Option<RestartCheck>,
     fallbacks: Fallbacks,
     batches: Batches,
     opened: Instant,
@@ -41,15 +43,36 @@ pub(crate) struct Connection {
     new: AtomicBool,
 }
 
+/// What decides whether and for how long a request may be sent.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) time_left: Option<Duration>,
+    /// The TTL of the lease, if the request may start one.
+    pub(crate) ttl: Option<Duration>,
+}
+
+impl Limits {
+    pub(crate) const fn of(call: &Call<'_>) -> Self {
+        Self { time_left: call.time_left, ttl: requested_ttl(call.request) }
+    }
+
+    /// Returns the limits of a request that starts no lease.
+    pub(crate) const fn within(time_left: Duration) -> Self {
+        Self { time_left: Some(time_left), ttl: None }
+    }
+}
+
 impl Connection {
     /// Selects the database, reads the settings and loads `scripts`, in one round trip.
     ///
     /// Every connection refuses Garnet, and a server that may evict the token counter, because
-    /// after a restart or a failover the same address can lead to another server.
+    /// after a restart or a failover the same address can lead to another server. With `known`, it
+    /// checks for a restart.
     pub(crate) async fn prepare(
         session: Session,
         scripts: &[Script],
         wakeups: Arc<Wakeups>,
+        known: Option<Arc<KnownRun>>,
     ) -> Result<Self, StoreError> {
         let address = session.address();
         let mut pipeline = Pipeline::new();
@@ -64,12 +87,17 @@ impl Connection {
         for script in scripts {
             pipeline.cmd("SCRIPT").arg("LOAD").arg(script.source);
         }
+        let restart_check = known.as_ref().and_then(|known| known.command_to_reconnect());
+        let checks_restart = restart_check.is_some();
+        if let Some(command) = restart_check {
+            pipeline.add_command(command);
+        }
 
         let replies = session.send_all(&pipeline, None).await.map_err(before_request)?;
         let (selected, replies) = replies.split_at_checked(selects.into()).unwrap_or_default();
         let report = match selected.iter().find_map(error_in) {
             Some(line) => Err(line),
-            None => Report::read(replies),
+            None => Report::read(replies, address.allows_eviction),
         };
         let report = report.map_err(|line| before_request(server_error(address, &line)))?;
 
@@ -85,6 +113,9 @@ impl Connection {
             let text = format!("{address}: {}", report.describe(issue));
             return Err(StoreError::not_sent(text).with_kind(ErrorKind::UnsafeSettings));
         }
+
+        let restart_reply = replies.last().filter(|_| checks_restart);
+        let restart = known.and_then(|known| RestartCheck::new(known, &report, restart_reply));
         let session = Arc::new(session);
         Ok(Self {
             batches: Batches::new(Arc::clone(&session)),
@@ -92,6 +123,7 @@ impl Connection {
             session,
             report,
             tasks: JoinSet::new(),
+            restart,
             fallbacks: Fallbacks::default(),
             opened: Instant::now(),
             new: AtomicBool::new(true),
@@ -100,6 +132,21 @@ impl Connection {
 
     pub(crate) fn address(&self) -> &Address {
         self.session.address()
+    }
+
+    /// Fails if the server must not get a request for a new lease, because it evicts locks or has
+    /// just restarted.
+    pub(crate) async fn admit(&self, Limits { time_left, ttl }: Limits) -> Result<(), StoreError> {
+        let Some(ttl) = ttl else { return Ok(()) };
+        if let Some(issue) = self.report.settings.refusal_of_acquires() {
+            let text = format!("{}: {}", self.address(), self.report.describe(issue));
+            return Err(StoreError::refused(text).with_kind(ErrorKind::UnsafeSettings));
+        }
+
+        let Some(restart) = &self.restart else { return Ok(()) };
+        let send =
+            async |command| self.run(Request { command: &command, asking: false, time_left }).await;
+        restart.admit(self.address(), &self.report, ttl, send).await
     }
 
     /// Runs a script and returns its reply, which may be an error reply.

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use crate::{
     address::Address,
     answer::answer,
-    connection::Connection,
+    connection::{Connection, Limits},
     failure::{dialect_error, refused_keys, timed_out, with_keys, wrong_type},
     key_options::KeyOptions,
 };
@@ -27,7 +27,7 @@ pub(crate) trait Route: Sync {
     fn send(
         &self,
         command: &Cmd,
-        time_left: Option<Duration>,
+        limits: Limits,
     ) -> impl Future<Output = Result<Received, StoreError>> + Send;
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct Received {
     pub(crate) connection: Arc<Connection>,
 }
 
-/// Runs a conversation to its end. The caller enforces `time_left`.
+/// Runs a conversation to its end. The caller enforces the time limit.
 ///
 /// It takes a closure because a conversation is large, and an argument would be copied into every
 /// enclosing future.
@@ -45,7 +45,7 @@ pub(crate) async fn run<'a, A: Ask>(
     route: &impl Route,
     keys: &KeyOptions,
     start: impl FnOnce() -> Started<'a, A>,
-    time_left: Option<Duration>,
+    limits: Limits,
 ) -> Result<A::Reply, StoreError> {
     let (mut conversation, step) = start();
     let mut next = pack(keys, step);
@@ -60,7 +60,7 @@ pub(crate) async fn run<'a, A: Ask>(
                 });
             }
         };
-        let received = route.send(&command, time_left).await?;
+        let received = route.send(&command, limits).await?;
         let value = reply.insert(received.reply);
         if let Some(error) = wrong_type(route.address(), &command, value) {
             return Err(error);
@@ -80,7 +80,7 @@ pub(crate) async fn run_within<A: Ask>(
     started: Started<'_, A>,
     limit: Duration,
 ) -> Result<A::Reply, StoreError> {
-    let outcome = timeout(limit, run(route, keys, || started, Some(limit))).await;
+    let outcome = timeout(limit, run(route, keys, || started, Limits::within(limit))).await;
     outcome.unwrap_or_else(|_| Err(timed_out(route.address(), limit)))
 }
 

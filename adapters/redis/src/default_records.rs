@@ -7,7 +7,7 @@ use tenure_dialects::redis::admin;
 use tenure_store::{AdminFuture, DefaultRecords, HolderRecord, RecordedGrant, StoreError};
 use tenure_support::timeouts;
 
-use crate::{client::Client, conversation::Route as _, holders::record_text};
+use crate::{client::Client, connection::Limits, conversation::Route as _, holders::record_text};
 
 /// A record lasts for 90 s and twice the TTL, so a repeat may come a TTL later than this.
 const REFRESH: Duration = Duration::from_secs(60);
@@ -61,7 +61,7 @@ impl Client {
 
     /// Sends a batch. After a refusal its records are sent alone, which also gives the reason.
     async fn is_accepted(&self, command: &Cmd) -> Result<bool, StoreError> {
-        let send = self.nodes.send(command, Some(timeouts::DEFAULT));
+        let send = self.nodes.send(command, Limits::within(timeouts::DEFAULT));
         let received = timeouts::reply(self.nodes.address(), send).await?;
         Ok(!matches!(received.reply, Value::ServerError(_)))
     }

@@ -40,7 +40,7 @@ fn kind(code: &str, line: &str) -> ErrorKind {
     let mentions = |texts: &[&str]| texts.iter().any(|text| line.contains(text));
     match code {
         "NOAUTH" | "WRONGPASS" | "DENIED" => ErrorKind::Authentication,
-        "NOPERM" => ErrorKind::Permission,
+        "NOPERM" | "TENURETIME" => ErrorKind::Permission,
         "OOM" | "BUSY" => ErrorKind::Overloaded,
         "LOADING" | "READONLY" | "MASTERDOWN" | "CLUSTERDOWN" | "NOREPLICAS" | "MOVED" | "ASK"
         | "TRYAGAIN" => ErrorKind::Unreachable,
@@ -195,6 +195,7 @@ mod tests {
             second_login: None,
             database: 0,
             connect_timeout: Duration::MAX,
+            allows_eviction: false,
         };
         let error = server_error(&address, "QUOTA \u{1b}[0m exceeded for hunter2");
         assert_eq!(

@@ -27,7 +27,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf, join},
     net::{TcpStream, tcp::OwnedReadHalf},
     spawn,
-    sync::Semaphore,
+    sync::{Semaphore, watch},
     task::{AbortHandle, coop::unconstrained},
 };
 
@@ -39,6 +39,8 @@ pub(crate) struct IoTask {
     driver: Weak<Mutex<Fuse<BoxFuture<'static, ()>>>>,
     wakers: Arc<Wakers>,
     task: AbortHandle,
+    /// The task owns the other side, which closes when the task ends.
+    running: watch::Sender<()>,
     /// The permit to write a request directly, which a sender holds until its reply arrives.
     /// Requests that are made meanwhile are left to the task, which writes them together.
     direct_write: Semaphore,
@@ -83,14 +85,16 @@ impl IoTask {
         let weak = Arc::downgrade(&driver);
         let task_wakers = Arc::clone(&wakers);
         let waker = Waker::from(Arc::clone(&wakers));
+        let (running, owned_by_task) = watch::channel(());
         let task = spawn(poll_fn(move |cx| {
+            let _running = &owned_by_task;
             task_wakers.task.register(cx.waker());
             let Ok(mut driver) = driver.lock() else { return Poll::Ready(()) };
             driver.poll_unpin(&mut Context::from_waker(&waker))
         }));
         let task = task.abort_handle();
         let direct_write = Semaphore::new(direct_writes);
-        Self { driver: weak, wakers, task, direct_write }
+        Self { driver: weak, wakers, task, running, direct_write }
     }
 
     /// Awaits a request of this connection. If the permit for a direct write is free, the first
@@ -113,6 +117,12 @@ impl IoTask {
     /// Returns whether the connection has closed, or its runtime has shut down.
     pub(crate) fn has_ended(&self) -> bool {
         self.task.is_finished()
+    }
+
+    /// Returns a future that completes when the task has ended.
+    pub(crate) fn ended(&self) -> impl Future<Output = ()> + use<> {
+        let running = self.running.clone();
+        async move { running.closed().await }
     }
 
     /// Polls `request` once, which hands it to the driver. Then polls the driver, which writes it.

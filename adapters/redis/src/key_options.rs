@@ -6,16 +6,23 @@ use tenure_store::ConnectError;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeyOptions {
     prefix: String,
-    clock_tokens: bool,
+    /// `None` if the URL does not say.
+    tokens: Option<Tokens>,
     quorum: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tokens {
+    Clock,
+    Counter,
+}
+
 impl KeyOptions {
-    pub(crate) fn new(prefix: String, clock_tokens: bool) -> Result<Self, ConnectError> {
+    pub(crate) fn new(prefix: String, tokens: Option<Tokens>) -> Result<Self, ConnectError> {
         Namespace::new(prefix.as_bytes()).map_err(|error| {
             ConnectError::Invalid(format!("the URL option `prefix` is invalid: {error}"))
         })?;
-        Ok(Self { prefix, clock_tokens, quorum: false })
+        Ok(Self { prefix, tokens, quorum: false })
     }
 
     pub(crate) fn for_quorum(self) -> Self {
@@ -26,8 +33,12 @@ impl KeyOptions {
         &self.prefix
     }
 
-    pub(crate) const fn clock_tokens(&self) -> bool {
-        self.clock_tokens
+    pub(crate) const fn tokens(&self) -> Option<Tokens> {
+        self.tokens
+    }
+
+    pub(crate) const fn has_clock_tokens(&self) -> bool {
+        !matches!(self.tokens, Some(Tokens::Counter))
     }
 
     /// Adds the prefix to the description of a database or cluster.
@@ -39,13 +50,13 @@ impl KeyOptions {
     pub(crate) fn namespace(&self) -> Result<Namespace<'_>, DialectError> {
         let namespace =
             Namespace::new(self.prefix.as_bytes()).map_err(|_| DialectError::ReservedName)?;
-        let namespace = namespace.with_clock_tokens(self.clock_tokens);
+        let namespace = namespace.with_clock_tokens(self.has_clock_tokens());
         Ok(if self.quorum { namespace.for_quorum() } else { namespace })
     }
 
     /// Applies the options to `command`, and converts it for the client library.
     pub(crate) fn pack(&self, command: &Command<'_>) -> Result<Cmd, DialectError> {
-        if self.prefix.is_empty() && !self.clock_tokens {
+        if self.prefix.is_empty() && self.has_clock_tokens() {
             return Ok(packed(command.args()));
         }
         let namespace = self.namespace()?;

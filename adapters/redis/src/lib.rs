@@ -22,6 +22,7 @@ mod queue;
 mod redlock;
 mod renewals;
 mod reply_check;
+mod restarts;
 mod scan;
 mod self_check;
 mod sentinel;

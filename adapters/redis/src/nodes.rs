@@ -21,7 +21,7 @@ use tenure_support::{locked, timeouts};
 
 use crate::{
     address::Address,
-    connection::Connection,
+    connection::{Connection, Limits},
     conversation::{Received, Route},
     failure::{before_request, error_in, server_error},
     fallback::{Request, args},
@@ -245,16 +245,14 @@ impl Route for Nodes {
     }
 
     /// A redirect says that the command was not executed, so it may be sent again.
-    async fn send(
-        &self,
-        command: &Cmd,
-        time_left: Option<Duration>,
-    ) -> Result<Received, StoreError> {
+    async fn send(&self, command: &Cmd, limits: Limits) -> Result<Received, StoreError> {
+        let time_left = limits.time_left;
         let mut node = self.node_for(command);
         let mut asking = false;
         let mut redirects = 0;
         loop {
             let connection = self.connection(&node, time_left).await?;
+            connection.admit(limits).await?;
             let reply = connection.run(Request { command, asking, time_left }).await?;
             let Some(line) = error_in(&reply) else { return Ok(Received { reply, connection }) };
             if line.starts_with("CLUSTERDOWN") {

@@ -9,6 +9,7 @@ use tenure_store::{Call, PermitFuture, Permits, StoreError};
 use crate::{
     answer::answer,
     client::Client,
+    connection::Limits,
     conversation::{Received, Route as _},
     failure::dialect_error,
 };
@@ -65,7 +66,8 @@ impl Client {
                 .ok_or(DialectError::Unsupported)
                 .map_err(not_sent)?;
 
-            let Received { reply, connection } = self.nodes.send(&command, call.time_left).await?;
+            let Received { reply, connection } =
+                self.nodes.send(&command, Limits::of(&call)).await?;
             if let Some(outcome) = conversation.next(answer(&reply, &mut String::new())) {
                 if let Err(error) = outcome {
                     connection.session.close_if_garbled(error);

@@ -5,7 +5,7 @@ use tenure_dialects::redis::{self as dialect, Arg, Layout, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
 use tokio::time::Instant;
 
-use crate::{client::Client, wakeups::Topic};
+use crate::{client::Client, connection::Limits, wakeups::Topic};
 
 const REFUSED_FOR_NOW: Failure = Failure::Refused { permanent: false, retry_after: None };
 
@@ -47,6 +47,13 @@ pub(crate) async fn execute(
         return Ok(Reply::Watching.into());
     }
 
+    // A restarted server may hand the lock on from the queue in its snapshot.
+    if let RequestKind::Claim { .. } = request
+        && let Some(connection) = client.nodes.only_connection()
+    {
+        connection.admit(Limits::of(&call)).await?;
+    }
+
     // A hand-off message has already brought the grant, so the claim needs no request.
     if let RequestKind::Claim { nonce, .. } = request
         && let Some((token, since)) = client.wakeups.take_hand_off(nonce)
@@ -78,7 +85,8 @@ pub(crate) async fn execute(
     }
 
     let start = || queue::start(client.layout, lock, &key, id, request);
-    let mut reply = client.run(start, time_left).await;
+    let limits = Limits { time_left, ..Limits::of(&call) };
+    let mut reply = client.run(start, limits).await;
     if let RequestKind::Renew { .. } | RequestKind::Release { .. } = request
         && client.layout == Layout::Cluster
         && reply.as_ref().is_err_and(|error| error.failure() == REFUSED_FOR_NOW)
@@ -87,7 +95,7 @@ pub(crate) async fn execute(
         // empty queue. A holder does not need the queue, so retry without it. Ignore a `Gone` from
         // that retry, because the sender may be a waiter that is still in the queue.
         let start = || dialect::start(client.layout, lock, request);
-        let without_queue = Box::pin(client.run(start, time_left)).await;
+        let without_queue = Box::pin(client.run(start, limits)).await;
         if !matches!(without_queue, Ok(Reply::Gone)) {
             reply = without_queue;
         }

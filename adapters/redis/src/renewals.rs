@@ -10,6 +10,7 @@ use tenure_store::{Renewal, Renewing, StoreError};
 
 use crate::{
     answer::answer,
+    connection::Limits,
     conversation::{self, Route as _},
     failure::dialect_error,
     fallback::Request,
@@ -92,7 +93,7 @@ impl Renewals {
     ) -> Result<Reply, StoreError> {
         let request = RequestKind::Renew { nonce, term };
         let start = || dialect::start(Layout::Standalone, lock.as_bytes(), request);
-        conversation::run(&*self.server, &self.keys, start, Some(time_left)).await
+        conversation::run(&*self.server, &self.keys, start, Limits::within(time_left)).await
     }
 }
 

@@ -3,22 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use redis::cmd;
-use tenure_dialects::redis::settings::SettingsIssue;
+use tenure_dialects::redis::{ErrorReply, settings::SettingsIssue};
 use tenure_store::{ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Tenancy};
 
 use crate::{
-    address::Address,
-    connection::Connection,
-    conversation::Route as _,
-    failure::{connect_error, error_in, server_error_with},
-    server::Server,
-    settings::Report,
+    address::Address, connection::Connection, conversation::Route as _, failure::connect_error,
+    server::Server, settings::Report,
 };
 
 /// Returns the guarantees of the connection's server, or refuses the server.
 pub(crate) fn guarantees_of(connection: &Connection) -> Result<Guarantees, ConnectError> {
-    let issue = connection.report.settings.concerns().find(|issue| issue.is_unsafe());
+    let issue = connection.report.settings.refusal();
     let refuse = if issue == Some(SettingsIssue::Replica) {
         ConnectError::not_primary
     } else {
@@ -79,10 +74,11 @@ pub(crate) fn lower(
 
     all.fencing = all.fencing.min(guarantees.fencing);
     all.failover = all.failover.min(guarantees.failover);
-    for finding in guarantees.findings {
+    for mut finding in guarantees.findings {
         // The findings of a cluster's first node are not repeated for the others.
         if !all.findings.contains(&finding) {
-            all.findings.push(Finding::new(format!("{address}: {finding}")));
+            finding.text = format!("{address}: {finding}");
+            all.findings.push(finding);
         }
     }
     Ok(())
@@ -100,42 +96,26 @@ pub(crate) fn allow_for_sentinels(guarantees: &mut Guarantees) {
     guarantees.failover = Failover::MayLose;
 }
 
-/// Checks that `tokens=clock` can work, and states its assumptions. Without the option, recommends
-/// it where tokens may go back. It never raises the guarantees.
-pub(crate) async fn check_tokens(
-    connection: &Connection,
-    clock_tokens: bool,
-    guarantees: &mut Guarantees,
-) -> Result<(), ConnectError> {
-    if clock_tokens {
-        let time = connection.session.send(&cmd("TIME"), None).await;
-        if let Some(line) = error_in(&time.map_err(ConnectError::Unreachable)?) {
-            let advice = "tokens=clock needs the command TIME: allow +time";
-            let advice =
-                (!line.starts_with("LOADING") && !line.starts_with("BUSY")).then_some(advice);
-            let error = server_error_with(connection.address(), &line, advice);
-            return Err(ConnectError::Unreachable(error));
-        }
+/// Adds what endangers the chosen kind of tokens: a denied `TIME`, or a counter that may be lost.
+pub(crate) fn check_tokens(report: &Report, has_clock_tokens: bool, guarantees: &mut Guarantees) {
+    let keeps_counter =
+        guarantees.fencing == Fencing::Durable && guarantees.failover != Failover::MayLose;
+    if has_clock_tokens && report.denies_time {
+        let refusal = ErrorReply::read(b"TENURETIME").advice().unwrap_or_default();
+        guarantees.findings.push(Finding::refusing_acquires(refusal));
+    } else if !has_clock_tokens && !keeps_counter {
+        guarantees.findings.push(Finding::new(
+            "with tokens=counter, tokens go back after a flush, crash or failover, and fences then \
+             reject every new holder: remove the option once every column that keeps a token has \
+             64 bits",
+        ));
     }
-
-    if guarantees.fencing == Fencing::Durable && guarantees.failover != Failover::MayLose {
-        return Ok(());
-    }
-    guarantees.findings.push(Finding::new(if clock_tokens {
-        "with tokens=clock, tokens keep increasing after a flush, restart or failover only if every \
-         client uses the option and the server's clock is past the last token"
-    } else {
-        "if tokens go back, fences reject every new holder: add tokens=clock to the URL of every \
-         client, and tokens keep increasing after a flush, restart or failover as long as the \
-         server's clock is past the last token"
-    }));
-    Ok(())
 }
 
 /// Returns the guarantees, or the reason to refuse the server.
 fn judge(report: &Report) -> Result<Guarantees, String> {
     let settings = report.settings;
-    if let Some(issue) = settings.concerns().find(|issue| issue.is_unsafe()) {
+    if let Some(issue) = settings.refusal() {
         return Err(report.describe(issue));
     }
 
@@ -144,8 +124,11 @@ fn judge(report: &Report) -> Result<Guarantees, String> {
     let mut guarantees = Guarantees::new(fencing, Tenancy::Term, failover, Fairness::None);
     // A cluster has a counter in each hash slot, and a proxy one on each shard.
     guarantees.unique_tokens = settings.is_single_server();
-    guarantees.findings =
-        settings.concerns().map(|issue| Finding::new(report.describe(issue))).collect();
+    for issue in settings.concerns() {
+        let finding =
+            if issue.refuses_only_acquires() { Finding::refusing_acquires } else { Finding::new };
+        guarantees.findings.push(finding(report.describe(issue)));
+    }
     Ok(guarantees)
 }
 
@@ -173,7 +156,7 @@ mod tests {
         settings.read_text(Query::Info, info.as_bytes());
         settings.read_text(Query::AppendFsync, appendfsync.unwrap_or_default().as_bytes());
         settings.read_text(Query::Sentinels, sentinels.as_bytes());
-        let guarantees = judge(&Report { settings, info: info.to_owned() });
+        let guarantees = judge(&Report { settings, info: info.to_owned(), denies_time: false });
         Ok((settings.layout(), guarantees.map_err(ConnectError::Unsafe)?))
     }
 
@@ -216,8 +199,11 @@ mod tests {
             };
             assert!(text.contains(policy) && text.contains("noeviction"), "{text}");
         }
-        let (_, guarantees) = with("noeviction", "volatile-ttl");
-        assert!(guarantees.findings[0].text.contains("volatile-ttl"));
+        for (limit, refuses) in [("0", false), ("8388608", true)] {
+            let (_, guarantees) = with("noeviction", &format!("volatile-ttl\r\nmaxmemory:{limit}"));
+            assert!(guarantees.findings[0].text.contains("volatile-ttl"));
+            assert_eq!(guarantees.findings[0].refuses_acquires, refuses);
+        }
     }
 
     #[test]

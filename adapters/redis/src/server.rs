@@ -18,9 +18,10 @@ use tenure_support::{Connector, Reconnecting};
 
 use crate::{
     address::Address,
-    connection::Connection,
+    connection::{Connection, Limits},
     conversation::{Received, Route},
     fallback::Request,
+    restarts::KnownRun,
     sentinel::Sentinels,
     session::Session,
     subscriber::Subscriber,
@@ -32,6 +33,8 @@ pub(crate) type Server = Reconnecting<ServerConnector>;
 pub(crate) struct ServerConnector {
     address: Address,
     sentinels: Option<Arc<Sentinels>>,
+    /// `None` unless restarts are checked.
+    known_run: Option<Arc<KnownRun>>,
     scripts: &'static [Script],
     wakeups: Arc<Wakeups>,
     /// Whether wake-ups were received through this server, so that a new connection must subscribe.
@@ -45,6 +48,7 @@ impl ServerConnector {
         Self {
             address,
             sentinels: None,
+            known_run: None,
             scripts,
             wakeups,
             listens: AtomicBool::new(false),
@@ -55,6 +59,11 @@ impl ServerConnector {
     /// Makes this connector ask `sentinels` for the server's address.
     pub(crate) fn through(self, sentinels: Sentinels) -> Self {
         Self { sentinels: Some(Arc::new(sentinels)), ..self }
+    }
+
+    /// Makes this connector's connections hold acquires back after a restart.
+    pub(crate) fn checking_restarts(self, known_run: Arc<KnownRun>) -> Self {
+        Self { known_run: Some(known_run), ..self }
     }
 
     /// Returns a connector for another node of the same cluster.
@@ -72,7 +81,8 @@ impl ServerConnector {
         let diagnose = !self.connected_before.load(Relaxed);
         let session = Session::open(address, None, diagnose).await?;
         self.connected_before.store(true, Relaxed);
-        Connection::prepare(session, self.scripts, Arc::clone(&self.wakeups)).await
+        let wakeups = Arc::clone(&self.wakeups);
+        Connection::prepare(session, self.scripts, wakeups, self.known_run.clone()).await
     }
 
     /// Connects to the primary that the Sentinels name, and closes the connection when they replace
@@ -118,13 +128,25 @@ impl Connector for ServerConnector {
     type Connection = Connection;
 
     async fn connect(&self) -> Result<Connection, StoreError> {
-        let connection = match &self.sentinels {
+        let is_replacement = self.connected_before.load(Relaxed);
+        let mut connection = match &self.sentinels {
             Some(sentinels) => self.open_primary(sentinels).await?,
             None => self.open(&self.address).await?,
         };
         if self.listens.load(Relaxed) {
             connection.subscriber.restore();
         }
+
+        // The last connection may have died without an end, as when the server's machine restarts.
+        let wakeups = Arc::clone(&self.wakeups);
+        let ended = connection.session.ended();
+        connection.tasks.spawn(async move {
+            if is_replacement {
+                wakeups.wake_holders();
+            }
+            ended.await;
+            wakeups.wake_holders();
+        });
         Ok(connection)
     }
 
@@ -142,12 +164,10 @@ impl Route for Server {
         &self.connector().address
     }
 
-    async fn send(
-        &self,
-        command: &Cmd,
-        time_left: Option<Duration>,
-    ) -> Result<Received, StoreError> {
+    async fn send(&self, command: &Cmd, limits: Limits) -> Result<Received, StoreError> {
+        let time_left = limits.time_left;
         let connection = self.get(time_left).await?;
+        connection.admit(limits).await?;
         let reply = connection.run(Request { command, asking: false, time_left }).await?;
         Ok(Received { reply, connection })
     }

@@ -222,6 +222,11 @@ impl Session {
             && !self.io.has_ended()
     }
 
+    /// Returns a future that completes when the connection has closed.
+    pub(crate) fn ended(&self) -> impl Future<Output = ()> + use<> {
+        self.io.ended()
+    }
+
     /// Fails once a reply was impossible. A reply that has been read may then be another request's.
     pub(crate) fn check_replies(&self) -> Result<(), StoreError> {
         if self.is_garbled.load(Ordering::Acquire) {

@@ -1,15 +1,21 @@
 //! Asks a server for its settings, and passes the replies to the dialect, which judges them.
 
 use redis::{Cmd, Pipeline, Value};
-use tenure_dialects::redis::settings::{QUERIES, Query, Settings, SettingsIssue};
+use tenure_core::Failure;
+use tenure_dialects::redis::{
+    ErrorReply,
+    settings::{QUERIES, Query, Settings, SettingsIssue},
+};
 
-use crate::failure::error_line;
+use crate::failure::{error_in, error_line};
 
 /// What a server revealed when the connection was opened.
 pub(crate) struct Report {
     pub(crate) settings: Settings,
     /// The text of `INFO`, which may be empty.
     pub(crate) info: String,
+    /// Whether `TIME` is forbidden or missing.
+    pub(crate) denies_time: bool,
 }
 
 impl Report {
@@ -18,6 +24,7 @@ impl Report {
         for query in QUERIES {
             pipeline.add_command(Cmd::new()).arg(query.args());
         }
+        pipeline.cmd("TIME");
         if resp3 {
             pipeline.cmd("HELLO").arg(3);
         }
@@ -25,8 +32,8 @@ impl Report {
 
     /// Reads `replies`, which start with those to the queries. Fails with an error reply that makes
     /// the check incomplete.
-    pub(crate) fn read(replies: &[Value]) -> Result<Self, String> {
-        let mut settings = Settings::default();
+    pub(crate) fn read(replies: &[Value], allows_eviction: bool) -> Result<Self, String> {
+        let mut settings = Settings::default().allowing_eviction(allows_eviction);
         let mut info = "";
         for (&query, reply) in QUERIES.iter().zip(replies) {
             let value = if let Value::ServerError(error) = reply {
@@ -46,11 +53,17 @@ impl Report {
             }
         }
 
-        // The reply to `HELLO` follows those to the queries.
-        for (name, value) in replies.get(QUERIES.len()).into_iter().flat_map(pairs) {
+        // The replies to `TIME` and `HELLO` follow those to the queries.
+        let mut rest = replies.iter().skip(QUERIES.len());
+        let time_error = rest.next().and_then(error_in);
+        let denies_time = time_error.is_some_and(|line| {
+            let failure = ErrorReply::read(line.as_bytes()).failure();
+            matches!(failure, Failure::Refused { permanent: true, .. })
+        });
+        for (name, value) in rest.next().into_iter().flat_map(pairs) {
             settings.read_hello(name.as_bytes(), text(value).unwrap_or_default().as_bytes());
         }
-        Ok(Self { settings, info: info.to_owned() })
+        Ok(Self { settings, info: info.to_owned(), denies_time })
     }
 
     /// Returns a field of `INFO`.
@@ -71,7 +84,7 @@ impl Report {
                 return format!("{text}, or follow it with redis+sentinel://HOST:PORT/NAME");
             }
             SettingsIssue::HasReplicas | SettingsIssue::ReplicasHidden => "connected_slaves",
-            SettingsIssue::UnknownEviction => "maxmemory_policy",
+            SettingsIssue::UnknownEviction | SettingsIssue::EvictsAtLimit(_) => "maxmemory_policy",
             SettingsIssue::OldVersion => "redis_version",
             _ => return text.to_owned(),
         };

@@ -6,7 +6,7 @@ use tenure_core::{Reply, RequestKind, Waiting};
 use tenure_dialects::{readers::MAX_READERS, redis::shared};
 use tenure_store::{Answer, Call, Executing, Profile, Store, StoreError, forward_store};
 
-use crate::{client::Client, queue};
+use crate::{client::Client, connection::Limits, queue};
 
 #[derive(Clone, Debug)]
 pub(crate) struct SharedView {
@@ -17,7 +17,7 @@ pub(crate) struct SharedView {
 
 impl SharedView {
     async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
-        let Call { lock, request, time_left, .. } = call;
+        let Call { lock, request, .. } = call;
         let client = &*self.client;
         let lock = lock.as_bytes();
         if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = request {
@@ -27,7 +27,7 @@ impl SharedView {
         client.resubscribe();
         let queue = queue::key(lock);
         let start = || shared::start(client.layout, lock, &queue, request);
-        let reply = client.run(start, time_left).await?;
+        let reply = client.run(start, Limits::of(&call)).await?;
         // The last reader's release frees the lock, so offer it to the first writer in the queue.
         if reply == Reply::Released && self.base.profile().waiting == Waiting::Queue {
             Box::pin(queue::hand_off(client, lock)).await;

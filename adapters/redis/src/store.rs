@@ -18,9 +18,11 @@ use crate::{
     conversation::Route as _,
     failure::{combine, connect_error, dialect_error},
     holders::HolderRecords,
+    key_options::KeyOptions,
     nodes::Nodes,
     queue,
     renewals::Renewals,
+    restarts::KnownRun,
     self_check,
     sentinel::Sentinels,
     server::{Server, ServerConnector},
@@ -74,7 +76,8 @@ impl RedisStore {
     /// |---|---|
     /// | `queue=fair` | Waiters acquire a lock in FIFO order. Without it they race, which is cheaper when contention is rare. |
     /// | `prefix=TEXT` | Every key and channel starts with `TEXT`. The locks are separate from those under any other prefix, or none. |
-    /// | `tokens=clock` | A token is at least the server's time in microseconds, so tokens keep increasing after a loss of data, if every client uses the option and the server's clock is past the last token. They stay below 2^53 until the year 2255. |
+    /// | `tokens=counter` | Tokens count from 1, if every client of the database and prefix gives the option, and go back after a loss of data. Without it, a token is at least the server's time in microseconds, which stays below 2^53 until the year 2255. |
+    /// | `allow_eviction=true` | Acquires are not refused on a server that has a `volatile-*` policy and a memory limit, although it can evict a held lock. |
     ///
     /// # Errors
     ///
@@ -90,7 +93,8 @@ impl RedisStore {
         let started = Instant::now();
         let queue_id = if fair { Some(queue::new_id()?) } else { None };
         let wakeups = Arc::new(Wakeups::new(keys.clone(), queue_id));
-        let (server, connection) = connect_to_any(&servers, &sentinels, &wakeups, limit).await?;
+        let connecting = connect_to_any(&servers, &sentinels, &keys, &wakeups, limit);
+        let (server, connection) = connecting.await?;
 
         let layout = connection.report.settings.layout();
         if servers.len() > 1 && layout != Layout::Cluster {
@@ -116,8 +120,7 @@ impl RedisStore {
         if !sentinels.is_empty() {
             self_check::allow_for_sentinels(&mut guarantees);
         }
-        let tokens = self_check::check_tokens(&connection, keys.clock_tokens(), &mut guarantees);
-        connecting::within(server.address(), limit, tokens).await?;
+        self_check::check_tokens(&connection.report, keys.has_clock_tokens(), &mut guarantees);
         if fair {
             guarantees.fairness = Fairness::Fifo;
             guarantees.sharing = Sharing::Queued;
@@ -127,6 +130,7 @@ impl RedisStore {
         guarantees.findings.extend(findings);
 
         let scope = keys.scope(place);
+        wakeups.scope.get_or_init(|| scope.clone());
         // A ticket names all hosts, because the one that answers first differs between clients.
         let mut addresses: Vec<_> = servers.iter().map(ToString::to_string).collect();
         addresses.sort();
@@ -174,6 +178,7 @@ impl RedisStore {
 async fn connect_to_any(
     servers: &[Address],
     sentinels: &[Address],
+    keys: &KeyOptions,
     wakeups: &Arc<Wakeups>,
     limit: Duration,
 ) -> Result<(Arc<Server>, Arc<Connection>), ConnectError> {
@@ -181,6 +186,8 @@ async fn connect_to_any(
         let mut connector = ServerConnector::new(address.clone(), SCRIPTS, Arc::clone(wakeups));
         if let Endpoint::Primary(name) = &address.endpoint {
             connector = connector.through(Sentinels::new(name, sentinels.to_vec()));
+        } else {
+            connector = connector.checking_restarts(KnownRun::new(keys.clone()));
         }
         let server = Arc::new(Server::new(connector));
         async move { server.get_within(limit).await.map(|connection| (server, connection)) }

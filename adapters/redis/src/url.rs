@@ -87,6 +87,7 @@ impl Url {
 
         // Build the addresses of the Sentinels, if any, and of the servers.
         let connect_timeout = connecting::take_timeout(options)?;
+        let allows_eviction = url_options::flag(options, "allow_eviction")?.unwrap_or(false);
         let mut sentinels = Vec::new();
         if form == Form::Sentinel {
             let (login, second_login) = url_options::sentinel_logins(options, &login)?;
@@ -99,6 +100,7 @@ impl Url {
                     second_login: second_login.clone(),
                     database: 0,
                     connect_timeout,
+                    allows_eviction,
                 });
             }
         }
@@ -110,6 +112,7 @@ impl Url {
             second_login: second_login.clone(),
             database,
             connect_timeout,
+            allows_eviction,
         };
         let servers = endpoints.into_iter().map(server).collect();
 
@@ -253,6 +256,7 @@ mod tests {
     use tenure_store::Secret;
 
     use super::*;
+    use crate::key_options::Tokens;
 
     fn describe(address: &Address) -> String {
         let [user, password] = [&address.login.user, &address.login.password]
@@ -360,8 +364,11 @@ mod tests {
             Url::parse("redis://host?queu=fair&pool_size=5&socketTimeout=1&family=0").unwrap();
         assert!(matches!(&url.findings[..], [finding] if finding.text.contains("`queu`")));
         assert!(!url.fair);
-        let url = Url::parse("unix:///r.sock?queue=fair&prefix=app%3A&tokens=clock").unwrap();
-        assert_eq!((url.fair, url.keys.prefix(), url.keys.clock_tokens()), (true, "app:", true));
+        let url = Url::parse("unix:///r.sock?queue=fair&prefix=app%3A&tokens=counter").unwrap();
+        assert_eq!(
+            (url.fair, url.keys.prefix(), url.keys.tokens()),
+            (true, "app:", Some(Tokens::Counter))
+        );
         assert_eq!(url.findings, []);
     }
 

@@ -7,10 +7,13 @@ use rustls::ClientConfig;
 use tenure_store::{ConnectError, Finding, Rotating, Secret, TlsFiles, UrlOptions};
 use tenure_support::tls::{self, Settings, Verify};
 
-use crate::{address::Login, key_options::KeyOptions};
+use crate::{
+    address::Login,
+    key_options::{KeyOptions, Tokens},
+};
 
-pub(crate) const SUPPORTED: &str = "prefix, tokens=clock, queue=fair, connect_timeout, \
-    password_file; cacert, cert and key with TLS; sentinel_username, sentinel_password and \
+pub(crate) const SUPPORTED: &str = "prefix, tokens=counter, queue=fair, allow_eviction, \
+    connect_timeout, password_file; cacert, cert and key with TLS; sentinel_username, sentinel_password and \
     sentinel_tls with Sentinel; db, user and pass with unix://";
 
 /// Options of redis-py, go-redis, ioredis, Lettuce, Jedis and StackExchange.Redis that tune the
@@ -51,12 +54,13 @@ pub(crate) fn fair_queue(options: &mut UrlOptions) -> Result<bool, ConnectError>
 }
 
 pub(crate) fn keys(options: &mut UrlOptions) -> Result<KeyOptions, ConnectError> {
-    let clock = match one(options, &["tokens"])?.map(|kind| kind.to_lowercase()).as_deref() {
-        None | Some("counter") => false,
-        Some("clock") => true,
+    let tokens = match one(options, &["tokens"])?.map(|kind| kind.to_lowercase()).as_deref() {
+        None => None,
+        Some("clock") => Some(Tokens::Clock),
+        Some("counter") => Some(Tokens::Counter),
         Some(_) => return Err(invalid("tokens", "is `clock` or `counter`")),
     };
-    KeyOptions::new(one(options, &["prefix", "key_prefix"])?.unwrap_or_default(), clock)
+    KeyOptions::new(one(options, &["prefix", "key_prefix"])?.unwrap_or_default(), tokens)
 }
 
 /// Combines the login before the `@` with the options, and returns it with a second login to try.

@@ -1,4 +1,7 @@
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{
+    OnceLock,
+    atomic::{AtomicBool, Ordering},
+};
 
 use tenure_core::{Instant, Nonce, Role, Token};
 use tenure_dialects::redis::{
@@ -6,7 +9,7 @@ use tenure_dialects::redis::{
     queue::{Client, Turn},
 };
 use tenure_store::{Clock as _, SystemClock};
-use tenure_support::Waiters;
+use tenure_support::{Waiters, reconnections};
 
 use crate::key_options::KeyOptions;
 
@@ -17,6 +20,8 @@ pub(crate) struct Wakeups {
     pub(crate) releases: Channel,
     /// Its waiters are registered by nonce in hexadecimal. Only a store with a fair queue uses it.
     pub(crate) hand_offs: Channel,
+    /// The store's scope, once it has connected.
+    pub(crate) scope: OnceLock<String>,
     keys: KeyOptions,
     /// Whether a reader has ever waited.
     readers: AtomicBool,
@@ -79,6 +84,13 @@ impl Wakeups {
     pub(crate) fn wake_all(&self) {
         self.releases.waiters.wake_all();
         self.hand_offs.waiters.wake_all();
+    }
+
+    /// Makes the store's holders renew at once.
+    pub(crate) fn wake_holders(&self) {
+        if let Some(scope) = self.scope.get() {
+            reconnections::report(scope);
+        }
     }
 
     /// Starts passing releases to readers, and returns the key for those that wait for `lock`.

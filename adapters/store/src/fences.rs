@@ -170,7 +170,7 @@ impl fmt::Display for FenceError {
                 f,
                 "{stale}; either a newer holder has the lock, or two lock stores share this fence, or \
                  the store lost data and its tokens went back: in that case, raise the store's token \
-                 counter above {}, and on Redis add ?tokens=clock to the address",
+                 counter above {}, or reset the fence",
                 stale.highest
             ),
             Self::Store(error) => error.fmt(f),

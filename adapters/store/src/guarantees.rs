@@ -262,17 +262,24 @@ pub struct Finding {
     pub text: String,
     /// Whether it is about a part of the address that has no effect, and not about the server.
     pub about_address: bool,
+    /// Whether every acquire fails because of it. Leases can still be renewed, released and shown.
+    pub refuses_acquires: bool,
 }
 
 impl Finding {
     /// Creates a finding with the message `text`.
     pub fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), about_address: false }
+        Self { text: text.into(), about_address: false, refuses_acquires: false }
     }
 
     /// Creates a finding about a part of the address that has no effect.
     pub fn about_address(text: impl Into<String>) -> Self {
-        Self { text: text.into(), about_address: true }
+        Self { about_address: true, ..Self::new(text) }
+    }
+
+    /// Creates a finding because of which every acquire fails.
+    pub fn refusing_acquires(text: impl Into<String>) -> Self {
+        Self { refuses_acquires: true, ..Self::new(text) }
     }
 }
 

@@ -26,6 +26,8 @@ pub mod per_process;
 mod pool;
 mod race;
 mod reconnect;
+#[doc(hidden)]
+pub mod reconnections;
 #[cfg(feature = "record")]
 pub mod record;
 #[doc(hidden)]

@@ -11,6 +11,7 @@ use tenure_support::timeouts;
 
 use crate::{
     address::Address,
+    connection::Limits,
     conversation::{self, Route as _, Started},
     holders::HolderRecords,
     key_options::KeyOptions,
@@ -55,7 +56,9 @@ impl Node {
         time_left: Duration,
     ) -> Result<NodeReply, StoreError> {
         let start = || quorum::start(id, lock, request);
-        let reply = conversation::run(&*self.server, &self.keys, start, Some(time_left));
+        let ttl = if let NodeRequest::Lock { term, .. } = request { Some(term) } else { None };
+        let limits = Limits { time_left: Some(time_left), ttl };
+        let reply = conversation::run(&*self.server, &self.keys, start, limits);
         if let NodeRequest::Release { nonce } = request
             && self.holders.stop(nonce)
         {

@@ -24,7 +24,7 @@ use super::{
     node::Node,
     self_check::check_each,
 };
-use crate::{self_check::lower, url::Url};
+use crate::{key_options::Tokens, self_check::lower, url::Url};
 
 /// A store that holds each lock on a majority of up to nine independent Redis servers (RedLock),
 /// with fencing tokens. Clones share one connection to each server.
@@ -88,7 +88,7 @@ impl Redlock {
                 let text = "a RedLock has no queue: leave out ?queue=fair";
                 return Err(ConnectError::Invalid(text.into()));
             }
-            if url.keys.clock_tokens() {
+            if url.keys.tokens() == Some(Tokens::Clock) {
                 let text = "a RedLock takes its tokens from a majority of its servers, not from a \
                             clock: leave out ?tokens=clock";
                 return Err(ConnectError::Invalid(text.into()));

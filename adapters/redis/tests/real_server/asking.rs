@@ -111,6 +111,13 @@ pub(crate) async fn connect(url: impl AsRef<str>) -> RedisStore {
     RedisStore::connect(url.as_ref()).await.unwrap()
 }
 
+/// Connects with tokens that count from 1.
+pub(crate) async fn connect_counting(url: impl AsRef<str>) -> RedisStore {
+    let url = url.as_ref();
+    let separator = if url.contains('?') { '&' } else { '?' };
+    connect(format!("{url}{separator}tokens=counter")).await
+}
+
 /// Runs a command whose arguments contain no spaces.
 pub(crate) async fn run(server: &Server, command: &str) {
     server.raw::<()>(&command.split_whitespace().collect::<Vec<_>>()).await;

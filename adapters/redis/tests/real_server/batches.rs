@@ -39,7 +39,7 @@ fn tokens(replies: &[Reply]) -> BTreeSet<u64> {
 
 #[tokio::test]
 async fn a_batch_does_what_single_requests_do() {
-    for options in ["", "?prefix=shop:", "?tokens=clock", "?prefix=%7Bshop%7D&tokens=clock"] {
+    for options in ["", "?prefix=shop:", "?tokens=counter", "?prefix=%7Bshop%7D&tokens=counter"] {
         let server = Server::start(&[]);
         let store = connect(server.url() + options).await;
         let other = connect(server.url() + options).await;
@@ -55,7 +55,7 @@ async fn a_batch_does_what_single_requests_do() {
         let tokens = tokens(&grants);
         assert_eq!(tokens.len(), COUNT);
         let last = *tokens.last().unwrap();
-        assert_eq!(last - tokens.first().unwrap() >= COUNT as u64, options.contains("clock"));
+        assert_eq!(last - tokens.first().unwrap() >= COUNT as u64, !options.contains("counter"));
         assert!(next_token(&other, &name("another")).await > last);
 
         // A repeated acquire returns the same grant, in a batch or alone. A rival finds all locks

@@ -61,7 +61,7 @@ async fn a_crowd_needs_two_requests_for_each_grant() {
 #[tokio::test]
 async fn a_permit_has_the_keys_of_a_slot_and_a_reader() {
     let server = Server::start(&[]);
-    for options in ["", "?prefix=shop:", "?prefix=%7Bshop%7D:&tokens=clock"] {
+    for options in ["", "?prefix=shop:", "?prefix=%7Bshop%7D:&tokens=counter"] {
         let store = connect(server.url() + options).await;
         // A fair queue acquires the slot and the shared hold one after the other.
         let separator = if options.is_empty() { '?' } else { '&' };

@@ -135,7 +135,7 @@ async fn released_and_expired_waiters_are_skipped() {
 
 #[tokio::test]
 async fn a_release_skips_all_disconnected_waiters_at_once() {
-    for options in ["", "&prefix=shop:&tokens=clock"] {
+    for options in ["", "&prefix=shop:&tokens=counter"] {
         let server = Server::start(&[]);
         let url = format!("{}?queue=fair{options}", url_with_documented_acl(&server).await);
         run(&server, "ACL SETUSER app +exists +lpop +lpos +lrange +lrem +rpush").await;

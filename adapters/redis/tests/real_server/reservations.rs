@@ -29,7 +29,7 @@ async fn reservations_work_in_a_cluster_with_a_prefix() {
 #[tokio::test]
 async fn a_waiter_gets_clock_tokens() {
     let server = Server::start(&[]);
-    let store = connect(server.url() + "?tokens=clock").await;
+    let store = connect(server.url()).await;
     let notices =
         ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 0, reserves: false }));
 

@@ -72,7 +72,7 @@ fn the_scripts_match_their_references_on_random_steps() {
         for _ in 0..STEPS {
             let step = steps.next();
             writeln!(history, "{step:?}").unwrap();
-            let reply = current.run(&step, steps.now);
+            let reply = current.run(&step.for_current_script(), steps.now);
             assert_eq!(reply, reference.run(&step, steps.now), "seed {seed}:\n{history}");
             assert_eq!(current.dump(), reference.dump(), "seed {seed}:\n{history}");
 
@@ -141,6 +141,21 @@ struct Step {
     args: Vec<String>,
 }
 
+impl Step {
+    /// The references take the word `clock` for clock tokens, and today's scripts `counter` for others.
+    fn for_current_script(&self) -> Self {
+        let mut args = self.args.clone();
+        let is_cancellation = self.script == "waiter" && args.len() == 1;
+        if ["waiter", "shared", "permit"].contains(&self.script)
+            && !is_cancellation
+            && args.pop_if(|word| word == "clock").is_none()
+        {
+            args.push("counter".into());
+        }
+        Self { script: self.script, keys: self.keys.clone(), args }
+    }
+}
+
 /// Draws steps from few names and nonces, so that they often meet.
 struct Steps {
     rng: Rng,
@@ -150,6 +165,9 @@ struct Steps {
     own: &'static str,
     counter: String,
     locks: [String; 2],
+    /// Whether steps may ask for clock tokens. Only other seeds deny `TIME`, for which the references
+    /// give another error.
+    uses_clock: bool,
 }
 
 impl Steps {
@@ -161,7 +179,15 @@ impl Steps {
             ("__tenure:1:", "", ["a", "b"].map(str::to_owned))
         };
         let counter = format!("{own}token{tag}");
-        Self { rng: Rng::with_seed(seed), now: 1_800_000_000_000_000, own, counter, locks }
+        let uses_clock = seed.is_multiple_of(2);
+        Self {
+            rng: Rng::with_seed(seed),
+            now: 1_800_000_000_000_000,
+            own,
+            counter,
+            locks,
+            uses_clock,
+        }
     }
 
     fn next(&mut self) -> Step {
@@ -257,7 +283,10 @@ impl Steps {
             0..2 => return vec!["DEL".into(), self.any_key()],
             2 => return vec!["RPUSH".into(), self.any_key(), self.nonce()],
             3 => (self.counter.clone(), self.pick(&COUNTERS).into()),
-            4 => ("test:denied".into(), self.pick(&DENIED).into()),
+            4 => match self.pick(&DENIED) {
+                "TIME" if self.uses_clock => ("test:denied".into(), String::new()),
+                command => ("test:denied".into(), command.into()),
+            },
             5..7 => (self.any_key(), self.foreign_value()),
             7 => (self.reservation(), format!("{} 9000", self.waiter_id())),
             8..11 => (self.lock(), self.reader_list()),
@@ -348,7 +377,7 @@ impl Steps {
     }
 
     fn clock(&mut self) -> Option<String> {
-        (self.rng.u8(..12) == 0).then(|| "clock".into())
+        (self.uses_clock && self.rng.u8(..3) == 0).then(|| "clock".into())
     }
 
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {

@@ -10,7 +10,7 @@
 //!
 //! After `=>` follows the expected reply, in which `A..B` is a range of numbers and `-CODE` an
 //! error. `$a` is a nonce of 32 `a`, and `%1` a client ID of 16 `1`. `·` is a space in an argument.
-//! `$port` is the server's own port.
+//! `$port` is the server's own port, `$run` its `run_id`, and `$short` the first 16 digits of that.
 
 use std::fs;
 
@@ -30,7 +30,8 @@ scripts!(
     acquire: ACQUIRE, renew: RENEW, renew_many: RENEW_MANY, release: RELEASE, queue: QUEUE,
     inspect: INSPECT, install: INSTALL, write: WRITE, proclaim: PROCLAIM, look: LOOK, lock: LOCK,
     raise: RAISE, census: CENSUS, form: FORM, seat: SEAT, unseat: UNSEAT, shared: SHARED, read: READ,
-    admin: ADMIN, reset: RESET, ticket: TICKET, permit: PERMIT, batch: BATCH, waiter: WAITER
+    admin: ADMIN, reset: RESET, ticket: TICKET, permit: PERMIT, batch: BATCH, waiter: WAITER,
+    restart: RESTART
 );
 
 #[test]
@@ -52,6 +53,9 @@ fn run_cases(name: &str) {
 
     let open = || redis::Client::open(server.url()).unwrap().get_connection().unwrap();
     let mut admin = open();
+    let info = send(&mut admin, ["INFO", "server"]);
+    let run = info.lines().find_map(|line| line.strip_prefix("run_id:")).unwrap();
+    cases = cases.replace("$run", run).replace("$short", &run[..16]);
     let mut user = open();
     let mut subscriber = open();
     let mut waiter = open();

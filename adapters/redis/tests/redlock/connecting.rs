@@ -134,3 +134,17 @@ async fn tokens_are_durable_if_every_server_syncs_always() {
     let required = Requirements::from(Fencing::Durable);
     assert!(lock(volatile).require(required).build().is_err());
 }
+
+#[tokio::test]
+async fn servers_that_evict_locks_grant_none_without_the_option() {
+    let evicts = ["--maxmemory", "64mb", "--maxmemory-policy", "volatile-lru"];
+    let servers = [(); 3].map(|()| Server::start(&evicts));
+    let acquire = async |options| {
+        let urls = servers.iter().map(|server| server.url() + options);
+        lock(Redlock::connect(urls).await.unwrap()).build().unwrap().acquire().await
+    };
+
+    let error = acquire("").await.unwrap_err();
+    assert_eq!(error.kind(), tenure::ErrorKind::UnsafeSettings, "{error}");
+    assert_eq!(acquire("?allow_eviction=true").await.unwrap().token().get(), 1);
+}

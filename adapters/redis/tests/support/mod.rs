@@ -27,8 +27,9 @@ impl Server {
         url(self.port())
     }
 
+    /// Connects with tokens that count from 1, so that a test can expect whole replies.
     pub(crate) async fn store(&self) -> RedisStore {
-        RedisStore::connect(&self.url()).await.unwrap()
+        RedisStore::connect(&format!("{}?tokens=counter", self.url())).await.unwrap()
     }
 
     pub(crate) async fn proxy(&self) -> Proxy {

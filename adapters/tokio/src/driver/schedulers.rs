@@ -1,4 +1,4 @@
-//! Finds the scheduler of a runtime.
+//! Finds the scheduler of a runtime, and the leases of a store on all of them.
 
 use std::{
     cell::RefCell,
@@ -6,7 +6,7 @@ use std::{
 };
 
 use tenure_store::StoreError;
-use tenure_support::locked;
+use tenure_support::{locked, reconnections};
 use tokio::runtime::{Handle, Id};
 
 use super::{scheduler::Scheduler, task::LeaseTask};
@@ -14,14 +14,16 @@ use crate::process::{fork::PerProcess, thread};
 
 type LeaseScheduler = Scheduler<LeaseTask>;
 
+static BACKGROUND: PerProcess<OnceLock<Arc<LeaseScheduler>>> = PerProcess::new();
+static BY_RUNTIME: PerProcess<Mutex<Vec<(Id, Weak<LeaseScheduler>)>>> = PerProcess::new();
+
 /// Returns the scheduler of Tenure's thread.
 pub(super) fn background() -> Result<Arc<LeaseScheduler>, StoreError> {
-    static SCHEDULER: PerProcess<OnceLock<Arc<LeaseScheduler>>> = PerProcess::new();
     if let Some(runtime) = thread::simulated() {
         return Ok(of(runtime));
     }
     let runtime = thread::runtime()?;
-    Ok(Arc::clone(SCHEDULER.get().get_or_init(|| Scheduler::new(runtime.clone()))))
+    Ok(Arc::clone(BACKGROUND.get().get_or_init(|| create(runtime))))
 }
 
 /// Returns the scheduler of one of the application's runtimes.
@@ -42,10 +44,7 @@ pub(super) fn of(runtime: &Handle) -> Arc<LeaseScheduler> {
 }
 
 fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
-    type ByRuntime = Vec<(Id, Weak<LeaseScheduler>)>;
-    static ALL: PerProcess<Mutex<ByRuntime>> = PerProcess::new();
-
-    let mut all = locked(ALL.get());
+    let mut all = locked(BY_RUNTIME.get());
     all.retain(|(_, scheduler)| scheduler.strong_count() > 0);
     for (id, scheduler) in all.iter() {
         if *id == runtime.id()
@@ -55,7 +54,26 @@ fn find_or_create(runtime: &Handle) -> Arc<LeaseScheduler> {
         }
     }
 
-    let scheduler = Scheduler::new(runtime.clone());
+    let scheduler = create(runtime);
     all.push((runtime.id(), Arc::downgrade(&scheduler)));
     scheduler
+}
+
+fn create(runtime: &Handle) -> Arc<LeaseScheduler> {
+    reconnections::listen(renew_soon);
+    Scheduler::new(runtime.clone())
+}
+
+/// Brings forward the renewal of every lease whose store has `scope`.
+fn renew_soon(scope: &str) {
+    let mut schedulers: Vec<_> =
+        locked(BY_RUNTIME.get()).iter().filter_map(|(_, scheduler)| scheduler.upgrade()).collect();
+    schedulers.extend(BACKGROUND.get().get().cloned());
+
+    for lease in schedulers.iter().flat_map(|scheduler| scheduler.jobs()) {
+        if lease.context.store.scope() == Some(scope) {
+            lease.lock().engine.renew_soon();
+            lease.wake();
+        }
+    }
 }

@@ -201,6 +201,11 @@ impl Engine {
         Some(stopping)
     }
 
+    /// See [`tenure_core::Lease::renew_soon`].
+    pub(crate) fn renew_soon(&mut self) {
+        self.machine.renew_soon();
+    }
+
     /// Replaces a leader's value. The next step sends it.
     pub(crate) fn proclaim(&mut self, value: Arc<[u8]>) {
         self.machine.proclaim(self.context.now(), value);

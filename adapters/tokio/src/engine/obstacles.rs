@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use tenure_core::{Instant, NodeRequest};
+use tenure_core::{Failure, Instant, NodeRequest};
 use tenure_store::{ErrorKind, StoreError};
 
 use super::{
@@ -173,8 +173,9 @@ impl Engine {
             let at_risk = self.publisher.status() == Status::AtRisk;
             return at_risk && last.is_some_and(|last| last != error.kind());
         }
+        let is_new_pause = asks_for_pause(error) && !self.last_error().is_some_and(asks_for_pause);
         // An overload fails every waiter.
-        last.is_none() && !is_overload(error)
+        (last.is_none() || is_new_pause) && !is_overload(error)
     }
 
     /// Records a reply that names another holder, and reports it to the caller or the local queue.
@@ -230,4 +231,10 @@ impl Engine {
 
 fn is_overload(error: &StoreError) -> bool {
     error.kind() == ErrorKind::Overloaded
+}
+
+/// Returns whether the store says how long it will refuse, as Redis does after a restart. That
+/// explains a wait better than the failures before it.
+const fn asks_for_pause(error: &StoreError) -> bool {
+    matches!(error.failure(), Failure::Refused { retry_after: Some(_), .. })
 }

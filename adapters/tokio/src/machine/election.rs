@@ -66,6 +66,10 @@ impl Machine for Candidate<Election> {
         self.election.remember(token);
     }
 
+    fn renew_soon(&mut self) {
+        self.election.renew_soon();
+    }
+
     fn release_found_gone(&self) -> bool {
         self.election.release_found_gone()
     }

@@ -37,6 +37,9 @@ pub(crate) trait Machine: Send {
         Poll::Ready(Err(DetachError::NotHeld))
     }
 
+    /// See [`tenure_core::Lease::renew_soon`]. A quorum outlasts the restart of a node.
+    fn renew_soon(&mut self) {}
+
     /// Returns the lease of a lock on one server, to adjust its wait.
     fn lease(&mut self) -> Option<&mut Lease> {
         None

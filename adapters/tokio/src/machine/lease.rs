@@ -39,6 +39,10 @@ impl Machine for Lease {
         Self::detach(self, now)
     }
 
+    fn renew_soon(&mut self) {
+        Self::renew_soon(self);
+    }
+
     fn lease(&mut self) -> Option<&mut Lease> {
         Some(self)
     }

@@ -86,6 +86,10 @@ impl Machine for TimeLimited {
         self.inner.release_found_gone()
     }
 
+    fn renew_soon(&mut self) {
+        self.inner.renew_soon();
+    }
+
     fn lease(&mut self) -> Option<&mut Lease> {
         self.inner.lease()
     }

@@ -159,7 +159,7 @@ const REDIS_CLUSTER_QUEUE: Entry = Entry {
     ..REDIS_CLUSTER
 };
 
-/// A primary, its replica and their Sentinel, with a prefix and tokens that follow the clock.
+/// A primary, its replica and their Sentinel, with a prefix.
 const REDIS_SENTINEL: Entry = Entry {
     name: "redis-sentinel",
     traits: Traits { crowded: false, served: false, ..REDIS_CLUSTER.traits },
@@ -170,7 +170,7 @@ const REDIS_SENTINEL: Entry = Entry {
     },
     url: |ports, _| {
         let sentinel = url("redis+sentinel", &ports[ports.len() - 1..]);
-        format!("{sentinel}/{}?prefix=tenant:&tokens=clock", redis_sentinel::NAME)
+        format!("{sentinel}/{}?prefix=tenant:", redis_sentinel::NAME)
     },
     ..REDIS
 };

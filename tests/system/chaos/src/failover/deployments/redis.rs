@@ -50,7 +50,7 @@ impl Sentinels {
 
 impl Deployment for Sentinels {
     fn url(&self, options: &str) -> String {
-        format!("redis+sentinel://app@{}/{NAME}?tokens=clock&{options}", hosts(self.sentinels()))
+        format!("redis+sentinel://app@{}/{NAME}?{options}", hosts(self.sentinels()))
     }
 
     /// Returns the operations in an order that works. A server restarts in its original role, so
@@ -136,7 +136,7 @@ impl Cluster {
 
 impl Deployment for Cluster {
     fn url(&self, options: &str) -> String {
-        format!("redis://app@{}?tokens=clock&{options}", hosts(&self.0))
+        format!("redis://app@{}?{options}", hosts(&self.0))
     }
 
     fn operations(&self) -> &'static [Operation] {
@@ -200,7 +200,7 @@ impl Forgetful {
 
 impl Deployment for Forgetful {
     fn url(&self, options: &str) -> String {
-        format!("redis://app@{}?tokens=clock&{options}", hosts([&self.0]))
+        format!("redis://app@{}?{options}", hosts([&self.0]))
     }
 
     fn operations(&self) -> &'static [Operation] {
