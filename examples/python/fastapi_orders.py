@@ -1,6 +1,6 @@
 """A lock and a fenced transaction for each order in FastAPI: `uvicorn fastapi_orders:app`.
 
-`TENURE_STORE` names the lock's store, such as `redis://127.0.0.1:6379?tokens=clock`.
+`TENURE_STORE` names the lock's store, such as `redis://127.0.0.1:6379`.
 `DATABASE_URL` names the database for SQLAlchemy, such as `postgresql+psycopg://app@127.0.0.1/app`.
 That needs the tables `users (id, name, api_key)` and `orders (id, items)`, and `tenure store init`.
 A request sends its user's key in the header `X-API-Key`.
