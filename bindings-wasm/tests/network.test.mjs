@@ -41,7 +41,11 @@ async function delaying(t, command) {
   const proxy = createServer((client) => {
     const server = connect(cache.port, "127.0.0.1").on("error", ignore);
     sockets.push(server, server.pipe(client).on("error", ignore));
-    client.on("data", (data) => (data.includes(command) ? delayed.push(() => server.write(data)) : server.write(data)));
+    client.on("data", (data) => {
+      // A script may contain the command's name too.
+      if (data.includes(`\n${command}\r`)) delayed.push(() => server.write(data));
+      else server.write(data);
+    });
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   t.after(() => (proxy.close(), sockets.forEach((socket) => socket.destroy())));

@@ -7,6 +7,7 @@ import { status } from "tenure/admin";
 import { Election } from "tenure/election";
 
 import { deferred, quiet, until } from "./behaviour/helpers.mjs";
+import { linkTo } from "./link.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 import { clients, targets } from "./redis-clients.mjs";
 import { folder, startCluster, startRedis } from "./servers.mjs";
@@ -14,6 +15,7 @@ import { folder, startCluster, startRedis } from "./servers.mjs";
 const limit = { timeout: 120_000 };
 const RUN_KEY = "__tenure:1:run";
 const HELD_BACK = /the server has restarted/;
+const ACQUIRE = { kind: "acquire", nonce: 1n, term: 600e6, block: false };
 
 /** No planned renewal falls into a test. */
 const LONG = { ttl: 3_600_000, onError() {} };
@@ -167,8 +169,7 @@ describe("a restart of Redis", { concurrency: 4 }, () => {
     const server = await startCrashing();
     const client = clients.ioredis(t, server.url, { retryStrategy: () => 600_000 });
     const store = redis(client, quiet);
-    const request = { kind: "acquire", nonce: 1n, term: 600e6, block: false };
-    const acquire = (on, lock) => on.ask({ lock, request, signal: t.signal });
+    const acquire = (on, lock) => on.ask({ lock, request: ACQUIRE, signal: t.signal });
     await acquire(store, "first");
 
     await server.cli("client", "pause", "600000", "write");
@@ -216,6 +217,17 @@ describe("a restart of Redis", { concurrency: 4 }, () => {
       "+@all",
     );
     for (const user of ["blind", "narrow"]) assert.ok(await tryOnce(server.url.replace("//", `//${user}:secret@`)));
+  });
+
+  test("a connection that is silent at the check is replaced", limit, async (t) => {
+    const link = await linkTo(t, (await startRedis()).port);
+    const store = redis(`redis://${link.host}?connect_timeout=0`, quiet);
+    await status(store, "a");
+
+    link.forget();
+    const acquire = (signal) => store.ask({ lock: "a", request: ACQUIRE, signal });
+    await assert.rejects(acquire(AbortSignal.timeout(50)), { failure: { kind: "notSent" } });
+    assert.equal((await acquire(t.signal)).kind, "granted");
   });
 
   test("REST, RedLock and clusters are not checked", limit, async () => {

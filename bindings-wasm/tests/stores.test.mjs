@@ -155,7 +155,7 @@ for (const [title, answer] of Object.entries({
 }
 
 test("Redis over TCP: a user needs no right but the scripts and what they do", patience, async () => {
-  const rights = "+evalsha +eval +get +set +incr +pttl +pexpire +del +publish ~lock:* ~__tenure:* &__tenure:*";
+  const rights = "+evalsha +eval +time +get +set +incr +pttl +pexpire +del +publish ~lock:* ~__tenure:* &__tenure:*";
   const address = `127.0.0.1:${ports.redis}`;
   execFileSync("redis-cli", [
     "-u",

@@ -64,12 +64,14 @@ export class Restarts {
     return this.#checkOf(connection).isDone;
   }
 
-  /** Resolves once `connection` is checked. It fails as a request that was not sent. */
-  ensure(connection: Connection, { signal }: Timeout): Promise<void> {
-    const { connectTimeout } = this.#transport;
-    const done = this.#run(connection, { signal: AbortSignal.timeout(connectTimeout) });
-    const waiting = unlessAborted(signal, () => timedOut("Redis", false), done);
-    return this.#wasEverChecked ? waiting : duringFirstConnect(waiting, signal, connectTimeout);
+  /**
+   * Resolves once `connection` is checked, or fails as a request that was not sent. The check has the timeout of the
+   * request that starts it, so that a silent connection is given up as early as without it.
+   */
+  ensure(connection: Connection, timeout: Timeout): Promise<void> {
+    const { signal } = timeout;
+    const waiting = unlessAborted(signal, () => timedOut("Redis", false), this.#run(connection, timeout));
+    return this.#wasEverChecked ? waiting : duringFirstConnect(waiting, signal, this.#transport.connectTimeout);
   }
 
   /** Throws if a request that may start a lease for `ttl` must not be sent on a checked `connection` yet. */
