@@ -87,7 +87,7 @@ impl Connection {
         for script in scripts {
             pipeline.cmd("SCRIPT").arg("LOAD").arg(script.source);
         }
-        let restart_check = known.as_ref().and_then(|known| known.command_to_reconnect());
+        let restart_check = known.as_ref().and_then(|known| known.command().ok());
         let checks_restart = restart_check.is_some();
         if let Some(command) = restart_check {
             pipeline.add_command(command);

@@ -18,7 +18,7 @@ use tokio::{sync::OnceCell, time::Instant};
 use crate::{
     address::Address,
     answer::answer,
-    failure::{before_request, dialect_error},
+    failure::{before_request, dialect_error, error_in},
     key_options::KeyOptions,
     settings::Report,
 };
@@ -41,15 +41,10 @@ impl KnownRun {
         Arc::new(Self { keys, id: Mutex::new(None) })
     }
 
-    /// Returns the check's command for a connection that replaces another. It goes with the
-    /// handshake, because a server without data learns of its restart only from clients like this.
-    pub(crate) fn command_to_reconnect(&self) -> Option<Cmd> {
-        let id = (*locked(&self.id))?;
-        self.command(Some(id)).ok()
-    }
-
-    fn command(&self, knew: Option<RunId>) -> Result<Cmd, DialectError> {
-        match restart::check(knew) {
+    /// Returns the check's command. It goes with the handshake, so that it costs no round trip, and so
+    /// that a holder marks a server that has returned without data.
+    pub(crate) fn command(&self) -> Result<Cmd, DialectError> {
+        match restart::check(*locked(&self.id)) {
             (_, Step::Send(command)) => self.keys.pack(&command),
             (_, Step::Done(_)) => Err(DialectError::Unsupported),
         }
@@ -75,7 +70,7 @@ impl KnownRun {
 
 impl RestartCheck {
     /// Returns `None` if the server hides its run, or may be one of several. `reply` answers
-    /// [`KnownRun::command_to_reconnect`].
+    /// [`KnownRun::command`]. After an error, such as `LOADING`, the first acquire repeats the check.
     pub(crate) fn new(
         known: Arc<KnownRun>,
         report: &Report,
@@ -87,6 +82,7 @@ impl RestartCheck {
         let id = RunId::read(report.field("run_id")?.as_bytes())?;
         locked(&known.id).get_or_insert(id);
 
+        let reply = reply.filter(|reply| error_in(reply).is_none());
         let run = OnceCell::new_with(reply.and_then(|reply| known.read(reply).ok()));
         Some(Self { known, run })
     }
@@ -119,9 +115,7 @@ impl RestartCheck {
         address: &Address,
         send: impl FnOnce(Cmd) -> F,
     ) -> Result<Option<(Run, Instant)>, StoreError> {
-        let knew = *locked(&self.known.id);
-        let command = self.known.command(knew);
-        let command = command.map_err(|error| dialect_error(address, error, None))?;
+        let command = self.known.command().map_err(|error| dialect_error(address, error, None))?;
         let reply = send(command).await.map_err(before_request)?;
         let run = self.known.read(&reply);
         run.map_err(|error| before_request(dialect_error(address, error, Some(&reply))))

@@ -100,13 +100,13 @@ async fn holder_record_is_refreshed_and_is_deleted_on_release() {
 
     // The release deletes the record, so only the token counter is left.
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
-    assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
+    assert_eq!(server.keys().await, ["__tenure:1:token"]);
 }
 
 #[tokio::test]
 async fn a_break_hands_the_lock_to_the_first_in_a_queue() {
     let server = Server::start(&[]);
-    let fair = connect(server.url() + "?queue=fair").await;
+    let fair = connect_counting(server.url() + "?queue=fair").await;
     let lock = name("orders");
     let (notices, mut hints) = hints();
 
@@ -125,7 +125,7 @@ async fn a_break_hands_the_lock_to_the_first_in_a_queue() {
 #[tokio::test]
 async fn only_listing_needs_extra_permissions() {
     let server = Server::start(&[]);
-    let store = connect(url_with_documented_acl(&server).await).await;
+    let store = connect_counting(url_with_documented_acl(&server).await).await;
     let admin = store.admin().unwrap();
     let lock = name("lock:a");
     send(&store, &lock, acquire(1)).await.unwrap();

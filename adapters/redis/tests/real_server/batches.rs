@@ -72,7 +72,7 @@ async fn a_batch_does_what_single_requests_do() {
         assert_eq!(send_all(&store, release(2)).await, [Reply::Gone; COUNT]);
         assert_eq!(send_all(&store, release(1)).await, [Reply::Released; COUNT]);
         next_hint(&mut hints).await;
-        assert_eq!(server.raw::<u32>(&["DBSIZE"]).await, 1, "only the counter");
+        assert_eq!(server.keys().await.len(), 1, "only the counter");
     }
 }
 

@@ -165,7 +165,7 @@ async fn waiter_resubscribes_after_subscription_is_killed() {
 async fn replica_works_as_seed_node() {
     let nodes = three_nodes();
     let replica = known_replica(&nodes, 1).await;
-    let fair = RedisStore::connect(&format!("{}?queue=fair", replica.url())).await.unwrap();
+    let fair = connect_counting(format!("{}?queue=fair", replica.url())).await;
     let store = replica.store().await;
     let (notices, mut hints) = hints();
     for lock in [lock_of(0), lock_of(1)] {
@@ -200,7 +200,7 @@ async fn a_lease_is_kept_while_its_slot_moves() {
     for node in &nodes {
         urls.push(url_with_documented_acl(node).await);
     }
-    let store = RedisStore::connect(&urls[0]).await.unwrap();
+    let store = connect_counting(&urls[0]).await;
     let lock = lock_of(1);
     let slot = slot(lock.as_bytes());
     assert_eq!(send(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));

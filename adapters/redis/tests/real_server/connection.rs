@@ -65,7 +65,7 @@ async fn idle_disconnect_fails_no_request() {
 async fn store_waits_for_reply_until_request_timeout() {
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let store = RedisStore::connect(&proxy.url()).await.unwrap();
+    let store = connect_counting(proxy.url()).await;
     let lock = name("nightly");
 
     // Send a request to a frozen server, and wait until the proxy has seen it.
@@ -91,9 +91,9 @@ async fn store_waits_for_reply_until_request_timeout() {
 
 #[tokio::test]
 async fn server_death_during_request_is_unknown() {
-    let mut server = Server::start(&[]);
+    let mut server = Server::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let proxy = server.proxy().await;
-    let store = RedisStore::connect(&proxy.url()).await.unwrap();
+    let store = connect_counting(proxy.url()).await;
     let lock = name("nightly");
 
     // Kill the server after the request was sent, but before it is answered.
@@ -168,7 +168,7 @@ async fn connection_that_misses_a_reply_is_replaced() {
 
 #[tokio::test]
 async fn concurrent_requests_share_one_reconnect() {
-    let mut server = Server::start(&[]);
+    let mut server = Server::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let proxy = server.proxy().await;
     let store = RedisStore::connect(&proxy.url()).await.unwrap();
     server.kill();
@@ -229,7 +229,7 @@ async fn locks_work_without_info_and_publish_permissions() {
                   +pexpire +del";
     server.raw::<()>(&rules.split_whitespace().collect::<Vec<_>>()).await;
     let url = format!("redis://app:any@127.0.0.1:{}", server.port());
-    let store = RedisStore::connect(&url).await.unwrap();
+    let store = connect_counting(&url).await;
     let lock = name("nightly");
     assert!(store.guarantees().findings[0].text.contains("INFO was refused"));
     // Its waiters poll, and a failure here would hide that the lock was busy.
@@ -294,7 +294,7 @@ async fn self_check_reports_guarantees_and_refuses_unsafe_servers() {
     let findings = volatile.store().await.guarantees().findings.clone();
     let [eviction, persistence, tokens] = findings.as_slice() else { panic!("{findings:?}") };
     assert!(eviction.text.contains("volatile-ttl"), "{eviction}");
-    assert!(tokens.text.contains("add tokens=clock"), "{tokens}");
+    assert!(tokens.text.contains("tokens go back"), "{tokens}");
     assert!(persistence.text.contains("no append-only file"), "{persistence}");
 }
 
@@ -302,7 +302,7 @@ async fn self_check_reports_guarantees_and_refuses_unsafe_servers() {
 async fn the_eviction_policy_is_checked_again_on_reconnect() {
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let store = RedisStore::connect(&proxy.url()).await.unwrap();
+    let store = connect_counting(proxy.url()).await;
     let lock = name("nightly");
     server.raw::<()>(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).await;
     server.raw::<()>(&["CLIENT", "KILL", "TYPE", "NORMAL"]).await;
@@ -312,7 +312,7 @@ async fn the_eviction_policy_is_checked_again_on_reconnect() {
         assert_eq!(error.failure(), NOT_SENT, "{error}");
         assert!(error.to_string().contains("allkeys-lru"), "{error}");
     }
-    assert_eq!(server.raw::<u64>(&["DBSIZE"]).await, 0);
+    assert_eq!(server.keys().await, [""; 0]);
     server.raw::<()>(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]).await;
     assert_eq!(send(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
 }
@@ -339,9 +339,9 @@ async fn primary_with_replica_reports_lossy_failover() {
 }
 
 #[tokio::test]
-async fn a_lossy_failover_repeats_a_token_and_a_fence_admits_both_holders() {
+async fn a_lossy_failover_grants_twice_and_a_fence_stops_the_first_holder() {
     let primary = Server::start(&["--repl-diskless-sync-delay", "0"]);
-    let old = primary.store().await;
+    let old = connect(primary.url()).await;
     let lock = name("nightly");
     send(&old, &lock, acquire(1)).await.unwrap();
     send(&old, &lock, release(1)).await.unwrap();
@@ -355,13 +355,17 @@ async fn a_lossy_failover_repeats_a_token_and_a_fence_admits_both_holders() {
 
     // The next grant never reaches the replica.
     replica.raw::<()>(&["REPLICAOF", "NO", "ONE"]).await;
-    let new = replica.store().await;
+    // A replica that is younger than the TTL would hold the acquire back, as after a restart.
+    run(&replica, "DEL __tenure:1:run").await;
+    let new = connect(replica.url()).await;
+    let mut tokens = Vec::new();
     for (store, holder) in [(&old, 2), (&new, 3)] {
         let reply = send(store, &lock, acquire(holder)).await.unwrap();
-        assert_eq!(reply, granted(holder, 2));
         let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
-        new.write(b"orders", token, b"total", &[holder]).await.unwrap();
+        tokens.push(token);
     }
+    new.write(b"orders", tokens[1], b"total", b"new").await.unwrap();
+    new.write(b"orders", tokens[0], b"total", b"old").await.unwrap_err();
 }
 
 #[tokio::test]

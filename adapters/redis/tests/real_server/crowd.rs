@@ -67,7 +67,7 @@ async fn waiting(server: &Server) -> usize {
 }
 
 async fn until_no_keys_are_left(server: &Server) {
-    let left = async || server.raw::<Vec<String>>(&["KEYS", "*"]).await;
+    let left = async || server.keys().await;
     until("only the counter", async || left().await == ["__tenure:1:token"]).await;
     let channels = async || server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await;
     until("no subscription", async || channels().await.is_empty()).await;
@@ -179,8 +179,9 @@ async fn waiters_that_were_skipped_while_disconnected_enqueue_again() {
     max_clients(1).exec(&mut admin).unwrap();
     redis::cmd("CLIENT").arg(("KILL", "USER", "app")).exec(&mut admin).unwrap();
     first.release().await;
-    let keys: Vec<String> = redis::cmd("KEYS").arg("*").query(&mut admin).unwrap();
-    assert_eq!(keys, ["__tenure:1:token"]);
+    let mut keys: Vec<String> = redis::cmd("KEYS").arg("*").query(&mut admin).unwrap();
+    keys.sort();
+    assert_eq!(keys, ["__tenure:1:run", "__tenure:1:token"]);
     max_clients(100).exec(&mut admin).unwrap();
 
     timeout(TIMEOUT, join_all(visits)).await.unwrap().into_iter().for_each(Result::unwrap);

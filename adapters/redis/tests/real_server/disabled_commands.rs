@@ -133,7 +133,7 @@ async fn without_hello_waiters_are_woken() {
 async fn without_hello_a_closed_connection_is_noticed() {
     let server = server_without("HELLO", &[]);
     let proxy = server.proxy().await;
-    let store = connect(proxy.url()).await;
+    let store = connect_counting(proxy.url()).await;
     let lock = name("nightly");
     // Wait until the connection on which `HELLO` failed has closed.
     proxy.hung_up().await;

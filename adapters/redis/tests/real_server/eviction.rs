@@ -31,7 +31,7 @@ async fn every_kind_of_acquire_is_refused() {
         let call = Call { lock: &lock, request, time_left: Some(TTL), notices: &notices };
         assert_refused(&store.execute(call).await.unwrap_err());
     }
-    assert_eq!(server.raw::<u64>(&["DBSIZE"]).await, 0);
+    assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:run"]);
     assert!(plain.guarantees().findings.iter().any(|finding| finding.refuses_acquires));
 }
 

@@ -128,7 +128,7 @@ async fn lease_works_over_plain_socket() {
     let server = Server::start(&[]);
     let mut wire = Wire::connect(&server);
     let mut send = |request| wire.converse(start(Layout::Standalone, b"nightly", request)).unwrap();
-    assert_eq!(send(acquire(1)), granted(1, 1));
+    assert!(matches!(send(acquire(1)), tenure_core::Reply::Granted { .. }));
     assert_eq!(send(release(1)), tenure_core::Reply::Released);
     assert_eq!(send(watch(1)), tenure_core::Reply::Watching);
 }

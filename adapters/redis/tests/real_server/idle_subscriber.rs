@@ -187,8 +187,8 @@ async fn an_enqueue_does_not_overtake_the_end_of_the_subscription() {
     let _clock = StoppedClock::new();
     let server = Server::start(&[]);
     let proxy = server.proxy().await;
-    let holder = connect(server.url() + "?queue=fair").await;
-    let waiter = connect(proxy.url() + "?queue=fair").await;
+    let holder = connect_counting(server.url() + "?queue=fair").await;
+    let waiter = connect_counting(proxy.url() + "?queue=fair").await;
     let lock = name("nightly");
     wait_once(&holder, &waiter, true).await;
     ask(&holder, &lock, enqueue(1)).await;

@@ -31,7 +31,7 @@ async fn acquire_renew_release_leaves_only_the_counter() {
     assert_eq!(send(&store, &lock, release(2)).await.unwrap(), Reply::Released);
 
     // Only the counter is left. It never expires, which `TTL` reports as -1.
-    assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
+    assert_eq!(server.keys().await, ["__tenure:1:token"]);
     assert_eq!(server.raw::<i64>(&["TTL", "__tenure:1:token"]).await, -1);
 }
 

@@ -173,7 +173,7 @@ async fn a_permit_identifies_itself_for_both_parts() {
         assert_eq!(grant.info.unwrap().label.as_deref(), Some("export"));
     }
     permit.release().await;
-    assert_eq!(server.raw::<Vec<String>>(&["KEYS", "*"]).await, ["__tenure:1:token"]);
+    assert_eq!(server.keys().await, ["__tenure:1:token"]);
 }
 
 #[tokio::test]

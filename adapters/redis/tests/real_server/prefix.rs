@@ -102,9 +102,9 @@ async fn a_prefix_works_in_a_cluster() {
 #[tokio::test]
 async fn no_other_address_reaches_a_prefixed_lock() {
     let server = Server::start(&[]);
-    let store = async |prefix| connect(format!("{}?prefix={prefix}", server.url())).await;
+    let store = async |prefix| connect_counting(format!("{}?prefix={prefix}", server.url())).await;
     assert_eq!(send(&store("ab").await, &name("c"), acquire(1)).await.unwrap(), granted(1, 1));
-    let keys = server.raw::<Vec<String>>(&["KEYS", "*"]).await;
+    let keys = server.keys().await;
     assert_eq!(keys.len(), 2, "{keys:?}");
 
     // Other splits of "abc" into prefix and name are other locks, and cannot name these keys.

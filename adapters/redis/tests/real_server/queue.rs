@@ -4,7 +4,7 @@
 //! then *claim* the lock within the time `HANDED`, or it loses it. The numbers in calls such as
 //! `enqueue(1)` identify attempts to acquire: see `asking.rs`.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use tenure_core::{Promise, Reply, RequestKind, Token};
 use tenure_dialects::redis::{
@@ -37,7 +37,7 @@ fn handed_off(attempt: u8, token: u64) -> Reply {
 }
 
 async fn fair(server: &Server) -> RedisStore {
-    RedisStore::connect(&format!("{}?queue=fair", server.url())).await.unwrap()
+    connect_counting(format!("{}?queue=fair", server.url())).await
 }
 
 /// Subscribes and enqueues, and checks that the lock is not granted yet.
@@ -157,7 +157,7 @@ async fn a_release_skips_all_disconnected_waiters_at_once() {
         send(&store, &lock, release(1)).await.unwrap();
         let reply = send(&store, &lock, claim(10)).await.unwrap();
         assert!(matches!(reply, Reply::Granted { .. }), "{reply:?}");
-        assert_eq!(server.raw::<u64>(&["DBSIZE"]).await, 2, "the lock and the counter");
+        assert_eq!(server.keys().await.len(), 2, "the lock and the counter");
     }
 }
 
@@ -172,8 +172,8 @@ async fn a_waiter_is_not_skipped_after_its_slot_has_moved_away_from_its_subscrip
         // The index of the node that owns the slot. Each of the three has a third of the slots.
         let home = usize::from(slot) * 3 / SLOTS;
         let url = format!("redis://127.0.0.1:{}?queue=fair{options}", nodes[home].port());
-        let owner = connect(&url).await;
-        let waiter = connect(&url).await;
+        let owner = connect_counting(&url).await;
+        let waiter = connect_counting(&url).await;
         let (notices, mut hints) = hints();
         send(&owner, &lock, enqueue(1)).await.unwrap();
         join_queue(&waiter, &lock, 2, &notices).await;
@@ -310,8 +310,7 @@ async fn nothing_is_left_behind() {
     for attempt in [3, 1, 2] {
         assert_eq!(send(&store, &lock, release(attempt)).await.unwrap(), Reply::Released);
     }
-    let keys: BTreeSet<String> = server.raw(&["KEYS", "*"]).await;
-    assert_eq!(keys, BTreeSet::from(["__tenure:1:token".to_owned()]));
+    assert_eq!(server.keys().await, ["__tenure:1:token"]);
     assert_eq!(server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await.len(), 1);
     drop(store);
     while !server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await.is_empty() {
@@ -325,7 +324,7 @@ async fn a_waiter_that_may_not_subscribe_gets_the_lock_by_polling() {
     let rules = ["ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "resetchannels"];
     server.raw::<()>(&rules).await;
     let url = format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port());
-    let store = RedisStore::connect(&url).await.unwrap();
+    let store = connect_counting(&url).await;
     let lock = name("nightly");
     assert_eq!(send(&store, &lock, enqueue(1)).await.unwrap(), granted(1, 1));
     join_queue(&store, &lock, 2, &ignore_notices()).await;
@@ -344,7 +343,7 @@ async fn documented_acl_is_sufficient() {
     let rules: Vec<_> = user.into_iter().chain(["~lock:*", "~__tenure:*"]).chain(named).collect();
     server.raw::<()>(&rules).await;
     let url = format!("redis://app:pw@127.0.0.1:{}?queue=fair", server.port());
-    let store = RedisStore::connect(&url).await.unwrap();
+    let store = connect_counting(&url).await;
     let lock = name("lock:nightly");
 
     let (notices, mut hints) = hints();

@@ -131,13 +131,16 @@ impl World<'_> {
 
         // Run the script and read the keys in one transaction. `L` is the lock, and is made
         // persistent.
-        let script = &self.scripts[usize::from(self.clients[attempt.client].is_old_version)];
+        let is_old_version = self.clients[attempt.client].is_old_version;
+        let script = &self.scripts[usize::from(is_old_version)];
+        // The old version's tokens count by default.
+        let tokens = (!is_old_version).then_some("counter");
         let counter = if self.in_cluster { "__tenure:1:token:{tag1}" } else { "__tenure:1:token" };
         let ids = (format!("{:032x}", attempt.nonce), format!("{:016x}", attempt.client));
         let ttl_ms = 86_400_000;
         let mut step = pipe();
         step.atomic().cmd("TIME");
-        step.cmd("EVALSHA").arg((script, 3, "L", counter, QUEUE, verb, ids, ttl_ms));
+        step.cmd("EVALSHA").arg((script, 3, "L", counter, QUEUE, verb, ids, ttl_ms, tokens));
         step.cmd("PEXPIRETIME").arg("L").persist("L").ignore().get("L");
         step.lrange(QUEUE, 0, -1).keys("*:subscribed:*");
         type Replies = ((i64, i64), String, i64, Option<String>, Vec<String>, Vec<String>);

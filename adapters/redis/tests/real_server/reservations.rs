@@ -44,7 +44,7 @@ async fn a_user_who_may_not_subscribe_or_use_the_key_waits_without_a_reservation
         let server = Server::start(&[]);
         let url = url_with_documented_acl(&server).await;
         run(&server, &format!("ACL SETUSER app {rule}")).await;
-        let store = connect(url).await;
+        let store = connect_counting(url).await;
         let lock = name("lock:job");
         let notices =
             ignore_notices().with_seniority(Some(Seniority { id: 1, age_ms: 900, reserves: true }));

@@ -48,8 +48,6 @@ async fn send_after_restart(store: &RedisStore, request: RequestKind) -> Result<
 async fn a_new_server_grants_at_once_and_stores_its_run() {
     let server = Server::start(&[]);
     let store = connect(url_with_documented_acl(&server).await).await;
-    assert!(!server.raw::<bool>(&["EXISTS", KEY]).await, "a client that only reads writes nothing");
-
     next_token(&store, &name("lock:nightly")).await;
     let stored = server.raw::<String>(&["GET", KEY]).await;
     let info = server.raw::<String>(&["INFO", "server"]).await;

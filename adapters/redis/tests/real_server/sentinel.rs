@@ -38,7 +38,7 @@ async fn until_replicated(group: &Group, key: &str) {
 #[tokio::test]
 async fn a_replaced_primary_is_left_and_wake_ups_come_from_the_new_one() {
     let group = group();
-    let store = connect(group.url()).await;
+    let store = connect_counting(group.url()).await;
     let lock = name("nightly");
     assert_eq!(store.guarantees().failover, Failover::MayLose);
     let (notices, mut hints) = hints();
@@ -53,7 +53,7 @@ async fn a_replaced_primary_is_left_and_wake_ups_come_from_the_new_one() {
 
     // Discard the wake-ups so far. A release on the new primary must cause another.
     while hints.try_recv().is_ok() {}
-    let other = connect(format!("redis://127.0.0.1:{}", group.servers[1].port())).await;
+    let other = connect_counting(format!("redis://127.0.0.1:{}", group.servers[1].port())).await;
     assert_eq!(send(&other, &lock, release(1)).await.unwrap(), Reply::Released);
     next_hint(&mut hints).await;
     assert_eq!(send(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
@@ -122,7 +122,7 @@ async fn a_sentinel_has_its_own_login_or_that_of_the_primary() {
     for (token, url) in
         (1..).zip([url(own.port(), login), url(same.port(), ""), url(open.port(), "")])
     {
-        let store = connect(&url).await;
+        let store = connect_counting(&url).await;
         assert_eq!(next_token(&store, &name("nightly")).await, token);
         assert_eq!(store.guarantees().failover, Failover::MayLose);
         assert!(!format!("{store:?}").contains("secret"));

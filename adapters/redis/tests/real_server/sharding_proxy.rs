@@ -131,6 +131,7 @@ async fn either_info_or_hello_shows_a_single_server() {
         let server = Server::start(args);
         run(&server, &format!("ACL SETUSER app on >secret ~* +@all {rights}")).await;
         let store = connect(server.url().replace("//", "//app:secret@")).await;
+        run(&server, "CONFIG RESETSTAT").await;
         send_together(&store, &locks(COUNT), acquire(1)).await;
         assert_eq!(renew_all(&store, &locks(COUNT)).await, [RENEWED; COUNT]);
         assert_eq!(script_count(&server).await, 3, "one acquire, the others, and the renewals");

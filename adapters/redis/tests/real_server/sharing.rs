@@ -62,8 +62,8 @@ fn the_scripts_satisfy_the_vectors_of_the_reader_list() {
             query::<()>(connection, &["DECR", "C"]);
         }
         let (script, args) = match request[0] {
-            "break" => (Script::ADMIN, ["break", "H", request[1]]),
-            verb => (Script::SHARED, [verb, request[1], &term]),
+            "break" => (Script::ADMIN, ["break", "H", request[1], ""]),
+            verb => (Script::SHARED, [verb, request[1], &term, "counter"]),
         };
 
         // Run the script with `TIME` and `PEXPIREAT` replaced.
@@ -134,7 +134,7 @@ async fn a_release_wakes_a_writer_and_every_reader() {
 #[tokio::test]
 async fn queued_writer_blocks_new_readers_and_follows_the_last_one() {
     let server = Server::start(&[]);
-    let store = connect(server.url() + "?queue=fair").await;
+    let store = connect_counting(server.url() + "?queue=fair").await;
     let lock = name("orders");
 
     // A reader holds the lock, and a writer joins the queue.
@@ -155,7 +155,7 @@ async fn queued_writer_blocks_new_readers_and_follows_the_last_one() {
 #[tokio::test]
 async fn readers_need_documented_extra_permissions() {
     let server = Server::start(&[]);
-    let store = connect(url_with_documented_acl(&server).await).await;
+    let store = connect_counting(url_with_documented_acl(&server).await).await;
     run(&server, "ACL SETUSER app -time -pexpireat").await;
     let lock = name("lock:orders");
     send_shared(&server.store().await, &lock, acquire(1)).await;

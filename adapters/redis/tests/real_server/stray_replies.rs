@@ -59,7 +59,7 @@ impl Client {
                 });
             }
         });
-        Self { store: connect(proxy.url() + options).await, proxy, input }
+        Self { store: connect_counting(proxy.url() + options).await, proxy, input }
     }
 
     /// Withholds the server's replies from now on, and returns the sender with which the test

@@ -104,7 +104,7 @@ async fn a_message_in_an_array_wakes_a_waiter() {
             });
         }
     });
-    let store = connect(proxy.url()).await;
+    let store = connect_counting(proxy.url()).await;
     let lock = name("nightly");
     let (notices, mut hints) = hints();
     send_with_notices(&store, &lock, watch(2), &notices).await;

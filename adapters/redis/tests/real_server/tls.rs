@@ -164,7 +164,7 @@ async fn sentinels_and_their_primary_can_use_tls() {
     let sentinel = redis::start_sentinel_with(primary.peer_port(), &settings).unwrap();
     for (port, option) in [(sentinel.peer_port(), ""), (sentinel.port(), "&sentinel_tls=false")] {
         let url = format!("rediss+sentinel://127.0.0.1:{port}/watched?cacert={authority}{option}");
-        next_token(&connect(url).await, &name("nightly")).await;
+        next_token(&connect_counting(url).await, &name("nightly")).await;
     }
     assert_eq!(redis::cli(&primary, &["GET", "__tenure:1:token"]).unwrap(), "2");
 }

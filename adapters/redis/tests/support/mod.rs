@@ -32,6 +32,13 @@ impl Server {
         RedisStore::connect(&format!("{}?tokens=counter", self.url())).await.unwrap()
     }
 
+    /// Returns the keys, apart from the one that each connection's handshake writes.
+    pub(crate) async fn keys(&self) -> Vec<String> {
+        let mut keys: Vec<String> = self.raw(&["KEYS", "*"]).await;
+        keys.retain(|key| !key.ends_with("__tenure:1:run"));
+        keys
+    }
+
     pub(crate) async fn proxy(&self) -> Proxy {
         Proxy(tenure_servers::Proxy::start(self.port()).await.unwrap())
     }
