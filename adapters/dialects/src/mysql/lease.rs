@@ -1,5 +1,9 @@
 //! Leases in the table `tenure_v1_lease`.
 //!
+//! A token is the larger of the row's last token plus one and the server's time in microseconds
+//! since 1970. So tokens keep rising if the table returns to an earlier state. The time is
+//! `UTC_TIMESTAMP`, which does not depend on the session's time zone.
+//!
 //! Each write reports the lease's token as its last insert ID, or 0 if it matched no lease.
 
 use core::time::Duration;

@@ -1,9 +1,9 @@
 //! Removes the rows of free locks.
 //!
-//! The *floor* is a table-wide minimum for new tokens: a name that has no row gets it as its first
-//! token, or 1 if there is no floor. It is a row of the pruned table itself, whose key is
-//! [`Key::FLOOR`], so clients need no other table or privilege. A table that was never pruned has
-//! no such row.
+//! The *floor* is a table-wide minimum for new tokens: a name that has no row gets at least that as
+//! its first token, even if the server's clock has gone back. It is a row of the pruned table
+//! itself, whose key is [`Key::FLOOR`], so clients need no other table or privilege. A table that
+//! was never pruned has no such row.
 //!
 //! A batch commits a floor above the tokens of its free rows, and then deletes the free rows below
 //! the floor. An acquire keeps a shared lock on the floor until it commits, so it cannot use a

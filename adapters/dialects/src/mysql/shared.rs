@@ -190,7 +190,8 @@ impl<'a> Operation<'a> {
             (None, _, Some(new)) => {
                 let list = text.put(format_args!("{after}"))?;
                 let token = new.token.into();
-                Statement::new(CREATE, [key, self.lock.into(), time(new.expires_at), list, token])
+                let values = [key, self.lock.into(), token, time(new.expires_at), list, token];
+                Statement::new(CREATE, values)
             }
             // The server draws the token, which goes between these two parts of the entry.
             (_, None, Some(new)) if row.stored_readers() < after.readers().count() => {
@@ -286,7 +287,11 @@ impl<'v> Row<'v> {
     }
 
     fn next_token(&self) -> Option<Token> {
-        self.token.map_or(Some(self.floor), |last| Token::new(last.get().checked_add(1)?))
+        let lowest = match self.token {
+            Some(last) => last.get().checked_add(1)?,
+            None => self.floor.get(),
+        };
+        Token::new(lowest.max(self.now))
     }
 }
 

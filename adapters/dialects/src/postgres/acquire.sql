@@ -9,12 +9,14 @@ limits AS MATERIALIZED (
 ), taken AS (
     INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
     SELECT $1, encode($2::bytea, 'escape'),
-        coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
+        GREATEST((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')),
+            (date_part('epoch', clock_timestamp()) * 1000000)::bigint),
         $3::bytea, clock_timestamp() + $4::bigint * interval '1 microsecond'
     FROM limits WHERE NOT EXISTS (SELECT FROM seen) AND NOT EXISTS (SELECT FROM reserved)
     ON CONFLICT (key) DO UPDATE SET
-        token = lease.token + CASE
-            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN 0 ELSE 1 END,
+        token = CASE
+            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN lease.token
+            ELSE GREATEST(lease.token + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint) END,
         nonce = excluded.nonce,
         expires_at = CASE
             WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp()

@@ -30,12 +30,14 @@ WITH limits AS MATERIALIZED (
     -- Rows are locked in the order of their keys, so two batches cannot deadlock.
     INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
     SELECT DISTINCT ON (key) key, encode(substr($2::bytea, (name >> 32)::integer + 1, (name & 65535)::integer), 'escape'),
-        coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
+        GREATEST((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')),
+            (date_part('epoch', clock_timestamp()) * 1000000)::bigint),
         nonce, clock_timestamp() + term * interval '1 microsecond'
     FROM limits, seen WHERE seen.token IS NULL AND place NOT IN (SELECT place FROM behind) ORDER BY key, place
     ON CONFLICT (key) DO UPDATE SET
-        token = lease.token + CASE
-            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN 0 ELSE 1 END,
+        token = CASE
+            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN lease.token
+            ELSE GREATEST(lease.token + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint) END,
         nonce = excluded.nonce,
         expires_at = CASE
             WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp()
@@ -44,9 +46,12 @@ WITH limits AS MATERIALIZED (
     RETURNING key, nonce, token, expires_at
 ), reserved AS (
     -- These rows are locked after all leases, and also in the order of their keys. A waiter that saw no
-    -- holder has lost a race, whose winner has the next token.
+    -- holder has lost a race, in this batch or against another session. That session's token is newer than
+    -- the snapshot, so only a locking read sees it. `taken` has locked that row already.
     INSERT INTO tenure_v1_lease AS reservation (key, name, token, nonce, expires_at)
-    SELECT DISTINCT ON (reservation_key) reservation_key, 'tenure:next', coalesce(holder, last_token + 1, 1),
+    SELECT DISTINCT ON (reservation_key) reservation_key, 'tenure:next',
+        coalesce(holder, (SELECT token FROM taken WHERE key = waiters.key),
+            (SELECT token FROM tenure_v1_lease WHERE key = waiters.key FOR NO KEY UPDATE), 1),
         id || since || timestamptz_send(statement_timestamp() + ttl * interval '1 ms'), '-infinity'::timestamptz
     FROM waiters
     WHERE ttl > 0 AND place NOT IN (SELECT place FROM behind) AND key || nonce NOT IN (SELECT key || nonce FROM taken)

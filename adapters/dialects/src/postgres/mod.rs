@@ -13,8 +13,11 @@
 //! | `tenure_v1_holder` | grant whose holder has [identified](admin) itself |
 //!
 //! The row of `tenure_v1_lease` whose key is 32 zero bytes is the *floor*, which [`prune`]
-//! maintains. Its token is the first token of any name that has no row. A row named `tenure:next`
-//! is a long waiter's reservation of the next grant.
+//! maintains. Its token is the lowest first token of any name that has no row. A row named
+//! `tenure:next` is a long waiter's reservation of the next grant.
+//!
+//! A lease's token is the larger of the row's last token plus one and the server's time in
+//! microseconds since 1970. So tokens keep rising if the table returns to an earlier state.
 //!
 //! Advisory locks draw their tokens from the sequence `tenure_v1_token`. The single-row tables
 //! `tenure_v1_reserve` and `tenure_v1_intact` keep these tokens from repeating after a crash. The

@@ -29,12 +29,14 @@ WITH limits AS MATERIALIZED (
     -- snapshot may be too old to show its slot.
     INSERT INTO tenure_v1_lease AS lease (key, name, token, nonce, expires_at)
     SELECT sha256(name), encode(name, 'escape'),
-        coalesce((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')), 1),
+        GREATEST((SELECT token FROM tenure_v1_lease WHERE key = decode(repeat('00', 32), 'hex')),
+            (date_part('epoch', clock_timestamp()) * 1000000)::bigint),
         $8, clock_timestamp() + $3 * interval '1 microsecond'
     FROM joined WHERE done = 1 AND (repeated OR remaining IS NULL)
     ON CONFLICT (key) DO UPDATE SET
-        token = lease.token + CASE
-            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN 0 ELSE 1 END,
+        token = CASE
+            WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp() THEN lease.token
+            ELSE GREATEST(lease.token + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint) END,
         nonce = excluded.nonce,
         expires_at = CASE
             WHEN lease.nonce = excluded.nonce AND lease.expires_at > clock_timestamp()

@@ -1,8 +1,8 @@
 //! Removes the rows of free locks, 5,000 names at a time.
 //!
 //! The *floor* is a table-wide minimum for new tokens, which is stored in a row of its own. A lock
-//! that has no row gets the floor as its first token. A lock's row may therefore be removed once
-//! every acquire sees a floor above the row's token.
+//! that has no row gets at least the floor as its first token, even if the server's clock has gone
+//! back. A lock's row may therefore be removed once every acquire sees a floor above the row's token.
 //!
 //! A *page* is one batch of names. Each takes three statements, which must be committed separately:
 //!
@@ -11,7 +11,7 @@
 //!    otherwise insert a low token after the row is gone.
 //! 3. Delete the free leases whose tokens are below the floor, and their leader values.
 //!
-//! Clients that do not read the floor restart a pruned name at 1.
+//! Old clients that do not read the floor restart a pruned name at 1.
 
 use super::error_codes::read;
 use crate::sql::{Answer, Conversation, DialectError, Key, Param, Statement, Step};

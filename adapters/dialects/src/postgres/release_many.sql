@@ -15,7 +15,7 @@ WITH asked AS MATERIALIZED (
             ('x' || encode(sha256(decode(split_part(lease.name, '~', 1), 'escape')), 'hex'))::bit(10)::integer)
         OR EXISTS (
             SELECT FROM tenure_v1_lease WHERE key = set_byte(lease.key, 31, get_byte(lease.key, 31) # 1)
-                AND token >= lease.token - 1 AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
+                AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
     THEN pg_notify('tenure_v1', encode(lease.key, 'hex'))::text END
 )
 SELECT string_agg(CASE WHEN place IN (SELECT place FROM freed) THEN '1' ELSE coalesce((

@@ -66,7 +66,7 @@ BEGIN
         RETURN QUERY SELECT 0::bigint, held.token, list.earliest - clock;
         RETURN;
     ELSE
-        granted := held.token + (NOT created)::integer;
+        granted := GREATEST(held.token + (NOT created)::integer, clock);
         expiry := clock + amount;
         list.kept := concat(list.kept, ' ', id, ':', granted, ':', expiry);
     END IF;
@@ -82,7 +82,7 @@ BEGIN
                 ('x' || encode(sha256(decode(split_part(lease.name, '~', 1), 'escape')), 'hex'))::bit(10)::integer)
             OR EXISTS (
                 SELECT FROM tenure_v1_lease WHERE key = set_byte(lease.key, 31, get_byte(lease.key, 31) # 1)
-                    AND token >= lease.token - 1 AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
+                    AND substr(nonce, 17) > timestamptz_send(statement_timestamp()))
         THEN pg_notify('tenure_v1', encode(lock_key, 'hex'))::text END
         FROM tenure_v1_lease AS lease WHERE key = lock_key;
     END IF;
@@ -95,10 +95,14 @@ $$;
 CREATE OR REPLACE FUNCTION tenure_admit_read(resource text, token bigint) RETURNS void
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
-    writer CONSTANT bigint := (
-        SELECT CASE WHEN read_at = fence.token THEN read_written ELSE fence.token END
-        FROM tenure_v1_fence AS fence WHERE key = sha256(convert_to(resource, 'UTF8')));
+    writer bigint;
 BEGIN
+    IF NOT has_any_column_privilege('tenure_v1_fence', 'SELECT') THEN
+        RAISE 'permission denied: run GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO %', quote_ident(current_user)
+            USING ERRCODE = 'insufficient_privilege';
+    END IF;
+    SELECT CASE WHEN read_at = fence.token THEN read_written ELSE fence.token END INTO writer
+    FROM tenure_v1_fence AS fence WHERE key = sha256(convert_to(resource, 'UTF8'));
     IF resource IS NULL OR token IS NULL THEN
         RAISE null_value_not_allowed;
     ELSIF token < writer THEN
@@ -112,6 +116,10 @@ $$;
 CREATE OR REPLACE FUNCTION tenure_install_read(resource text, token bigint) RETURNS void
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
+    IF NOT has_any_column_privilege('tenure_v1_fence', 'UPDATE') THEN
+        RAISE 'permission denied: run GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO %', quote_ident(current_user)
+            USING ERRCODE = 'insufficient_privilege';
+    END IF;
     INSERT INTO tenure_v1_fence AS fence (key, name, token, read_at)
     VALUES (sha256(convert_to($1, 'UTF8')), encode(convert_to($1, 'UTF8'), 'escape'), $2, $2)
     ON CONFLICT (key) DO UPDATE SET

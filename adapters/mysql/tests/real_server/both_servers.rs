@@ -4,6 +4,7 @@
 //! name must be *counted* in only one database, or its tokens could go back.
 
 mod admin;
+mod clock_tokens;
 mod errors;
 mod fenced;
 mod prune;
@@ -123,7 +124,7 @@ async fn a_get_lock_name_is_counted_in_one_database_only() {
         let leases = MySqlStore::connect(&url).await.unwrap();
         assert_eq!(leases.guarantees().findings, []);
         assert!(leases.scope().unwrap().contains(database));
-        assert_eq!(use_once(&leases, "a").await.unwrap(), 1);
+        use_once(&leases, "a").await.unwrap();
     }
 
     // A database's name is quoted in statements, and escaped in messages.
@@ -151,8 +152,8 @@ async fn users_with_least_privileges_notice_each_others_counter_when_they_conten
         stores.push(MySqlGetLockStore::connect(&url).await.unwrap());
         let leases = MySqlStore::connect(&url).await.unwrap();
         let lock = name("lease");
-        execute(&leases, &lock, acquire(1)).await.unwrap();
-        let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+        let leader =
+            Leader { nonce: nonce(1), token: acquired(&leases, &lock, 1).await, edition: 1 };
         leases.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();
         leases.fences().unwrap().install(b"orders", token(1)).await.unwrap();
     }

@@ -12,7 +12,7 @@ use tenure_mysql::{
 };
 use tenure_servers::{Server, mariadb};
 
-use crate::asking::in_time;
+use crate::asking::{AHEAD, in_time};
 
 /// A database on a server that the tests share.
 pub(crate) struct Database {
@@ -25,6 +25,17 @@ impl Database {
     pub(crate) async fn new() -> Self {
         let database = Self::bare().await;
         init(&database.url()).await.unwrap();
+        database
+    }
+
+    /// Creates a database whose floor is ahead of the clock, so each lease counts from `AHEAD + 1`.
+    pub(crate) async fn ahead_of_clock() -> Self {
+        let database = Self::new().await;
+        let floor = format!(
+            "INSERT INTO tenure_v1_lease (key_hash, name, token, expires_at)
+             VALUES (UNHEX(REPEAT('0', 64)), 'tenure:floor', {AHEAD} + 1, '1970-01-01')"
+        );
+        database.client().await.query_drop(floor).await.unwrap();
         database
     }
 

@@ -27,9 +27,9 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
     let lease = database.store().await;
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let lock = name(database.name());
-    execute(&lease, &lock, acquire(1)).await.unwrap();
+    let first = acquired(&lease, &lock, 1).await;
     execute(&get_lock, &lock, acquire(2)).await.unwrap();
-    sql::lease::elections_are_separate((&lease, &get_lock), &lock, token(1)).await;
+    sql::lease::elections_are_separate((&lease, &get_lock), &lock, (first, token(1))).await;
 }
 
 #[tokio::test]
@@ -39,9 +39,9 @@ async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     let store = MySqlStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name(&"x".repeat(4096));
     let leaders = store.leaders().unwrap();
-    execute(&store, &lock, acquire(1)).await.unwrap();
+    let token = acquired(&store, &lock, 1).await;
     let connections = proxy.connections();
-    let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+    let leader = Leader { nonce: nonce(1), token, edition: 1 };
 
     // The value is one byte over the limit. Without that byte it is accepted.
     let value = vec![0xff; 1_000_001];

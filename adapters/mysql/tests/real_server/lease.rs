@@ -19,14 +19,14 @@ const TEMPORARY: Failure = Failure::Refused { permanent: false, retry_after: Non
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
-    let row: Option<(String, i64)> = database
+    let last = sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
+    let row: Option<(String, u64)> = database
         .client()
         .await
         .query_first("SELECT name, token FROM tenure_v1_lease")
         .await
         .unwrap();
-    assert_eq!(row, Some(("nightly".into(), 2)), "the row stays");
+    assert_eq!(row, Some(("nightly".into(), last.get())), "the row stays");
 }
 
 #[tokio::test]
@@ -35,9 +35,8 @@ async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let store = database.store().await;
     let lock = name("nightly");
     let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
-    let grant =
-        |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(execute(&store, &lock, request(TTL)).await.unwrap(), grant(TTL));
+    let token = acquired(&store, &lock, 1).await;
+    let grant = |term| Reply::Granted { nonce: nonce(1), token, promise: Promise::Term(term) };
     let mut client = database.client().await;
     let record = "SELECT token, HEX(nonce), TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) \
                   FROM tenure_v1_lease";
@@ -270,11 +269,11 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
     let lock = name("nightly");
     execute(&store, &lock, acquire(1)).await.unwrap();
     execute(&store, &lock, release(1)).await.unwrap();
-    execute(&store, &lock, acquire(2)).await.unwrap();
+    let held = acquired(&store, &lock, 2).await;
     execute(&store, &lock, renew(2)).await.unwrap();
     execute(&MySqlGetLockStore::connect(&url).await.unwrap(), &lock, acquire(1)).await.unwrap();
     store.fences().unwrap().install(b"orders", token(2)).await.unwrap();
-    let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
+    let leader = Leader { nonce: nonce(2), token: held, edition: 1 };
     store.leaders().unwrap().proclaim(&lock, leader, b"here").await.unwrap();
     let tokens = "SELECT lease.token, fence.token, leader.token
         FROM tenure_v1_lease AS lease, tenure_v1_fence AS fence, tenure_v1_leader AS leader";
@@ -287,7 +286,7 @@ async fn a_server_that_was_demoted_keeps_no_leases() {
             assert_eq!(status.get("Last_SQL_Errno"), Some(0), "the replica has stopped");
         }
     });
-    assert_eq!(followed.await, (2, 2, 2));
+    assert_eq!(followed.await, (held.get(), 2, held.get()));
 
     let mut admin = database::client(&url).await;
     admin.query_drop(SESSION).await.unwrap();
@@ -335,5 +334,6 @@ async fn a_dropped_request_completes_and_keeps_its_connection() {
     let Reply::Busy { holder, .. } = execute(&store, &lock, acquire(2)).await.unwrap() else {
         panic!("the first was not executed")
     };
-    assert_eq!((holder, proxy.connections()), (Token::new(1), connections));
+    assert_eq!(holder, Some(acquired(&store, &lock, 1).await));
+    assert_eq!(proxy.connections(), connections);
 }

@@ -52,7 +52,7 @@ async fn remaining(store: &PostgresStore, lock: &str) -> Duration {
 
 #[tokio::test]
 async fn each_acquire_of_a_batch_gets_its_own_reply() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
 
     // Attempt 1 takes five locks. One is then released, and two expire.
@@ -73,21 +73,23 @@ async fn each_acquire_of_a_batch_gets_its_own_reply() {
         ("held", acquire(2)),
     ];
 
-    // The first six requests are granted. The last two find their lock held with token 1.
+    // The first six requests are granted. The last two find their lock held with its first token.
     let got = replies(&store, &requests).await;
     let grants = [(2, 1), (1, 1), (2, 2), (1, 2), (2, 2), (2, 1)];
-    assert_eq!(got[..6], grants.map(|(nonce, token)| granted(nonce, token)));
-    assert_busy(got[6], 1);
-    assert_busy(got[7], 1);
+    assert_eq!(got[..6], grants.map(|(nonce, token)| granted(nonce, AHEAD + token)));
+    assert_busy(got[6], AHEAD + 1);
+    assert_busy(got[7], AHEAD + 1);
 
     // The batch wrote only the granted rows, in one transaction (`xmin`).
     assert_eq!(database.number(untouched).await, 1, "another holder's row is not locked");
     for lock in ["größe", "expired", "mine expired", "released"] {
         assert!(remaining(&store, lock).await <= TTL);
     }
-    let commits = "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
-                   WHERE token = 2 OR name = encode('größe', 'escape') AND key = sha256('größe')";
-    assert_eq!(database.number(commits).await, 1);
+    let commits = format!(
+        "SELECT count(DISTINCT xmin::text) FROM tenure_v1_lease \
+         WHERE token = {AHEAD} + 2 OR name = encode('größe', 'escape') AND key = sha256('größe')"
+    );
+    assert_eq!(database.number(&commits).await, 1);
 
     // All ten rows, including the four fillers, have the key that belongs to their name.
     let named = "SELECT count(*) FROM tenure_v1_lease WHERE key = sha256(decode(name, 'escape'))";
@@ -174,7 +176,7 @@ async fn a_batch_renews_only_live_leases_of_their_holders() {
 
 #[tokio::test]
 async fn a_locked_row_or_an_invalid_request_fails_alone() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let other = database.client().await;
     for lock in ["held", "free", "full"] {
@@ -184,13 +186,13 @@ async fn a_locked_row_or_an_invalid_request_fails_alone() {
     database
         .run("UPDATE tenure_v1_lease SET token = 9223372036854775807 WHERE name = 'full'")
         .await;
-    let lock_rows = "BEGIN; SELECT FROM tenure_v1_lease WHERE name <> 'full' FOR UPDATE";
+    let lock_rows = "BEGIN; SELECT FROM tenure_v1_lease WHERE name IN ('held', 'free') FOR UPDATE";
     other.batch_execute(lock_rows).await.unwrap();
     let too_long = "x".repeat(4097);
     for (good, bad, reply, code) in [
-        (("a", acquire(2)), ("free", acquire(2)), granted(2, 1), Some("55P03")),
-        (("b", acquire(2)), ("full", acquire(2)), granted(2, 1), Some("22003")),
-        (("c", acquire(2)), (&too_long, acquire(2)), granted(2, 1), None),
+        (("a", acquire(2)), ("free", acquire(2)), granted(2, AHEAD + 1), Some("55P03")),
+        (("b", acquire(2)), ("full", acquire(2)), granted(2, AHEAD + 1), Some("22003")),
+        (("c", acquire(2)), (&too_long, acquire(2)), granted(2, AHEAD + 1), None),
         (("a", release(2)), ("held", release(1)), Reply::Released, Some("55P03")),
     ] {
         let got = together(&store, &[bad, good]).await;
@@ -202,9 +204,12 @@ async fn a_locked_row_or_an_invalid_request_fails_alone() {
 /// Otherwise it could deadlock with a batch that has the same names in another order.
 #[tokio::test]
 async fn a_batch_locks_rows_in_the_order_of_their_keys() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
-    assert_eq!(replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await, [granted(1, 1); 2]);
+    assert_eq!(
+        replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await,
+        [granted(1, AHEAD + 1); 2]
+    );
     // The key of `b` is the lower one.
     let first =
         "SELECT ascii(name)::bigint FROM tenure_v1_lease WHERE name < 'c' ORDER BY ctid LIMIT 1";
@@ -225,7 +230,7 @@ async fn clients_that_want_the_same_locks_get_each_once_also_behind_a_pooler() {
         }
         let take = async |lock| loop {
             match execute(store, lock, acquire(client)).await {
-                Ok(reply) => return usize::from(reply == granted(client, 1)),
+                Ok(reply) => return usize::from(matches!(reply, Reply::Granted { .. })),
                 // Another client's commit may be slow.
                 Err(error) => assert_eq!(error.code(), Some("55P03"), "{error}"),
             }
@@ -239,13 +244,16 @@ async fn clients_that_want_the_same_locks_get_each_once_also_behind_a_pooler() {
 
 #[tokio::test]
 async fn a_batch_starts_new_names_at_the_floor() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     for request in [acquire(1), release(1)] {
         execute(&store, &name("a"), request).await.unwrap();
     }
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
-    assert_eq!(replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await, [granted(1, 2); 2]);
+    assert_eq!(
+        replies(&store, &[("a", acquire(1)), ("b", acquire(1))]).await,
+        [granted(1, AHEAD + 2); 2]
+    );
 }
 
 #[tokio::test]

@@ -247,7 +247,7 @@ async fn the_lease_table_works_behind_a_pooler_without_wake_ups() {
         let store = PostgresStore::connect(&database.url_at(pool.port())).await.unwrap();
         assert_eq!(store.profile().waiting, Waiting::Poll);
         assert!(store.guarantees().findings[0].text.contains("pooler"));
-        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        acquired(&store, &lock, 1).await;
         assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
         assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
         store.install(b"orders", token(1)).await.unwrap();
@@ -279,8 +279,7 @@ async fn the_documented_privileges_are_sufficient() {
         execute(&store, &lock, request).await.unwrap();
         execute(&advisory, &lock, request).await.unwrap();
     }
-    let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
-    execute(&store, &lock, acquire(2)).await.unwrap();
+    let leader = Leader { nonce: nonce(2), token: acquired(&store, &lock, 2).await, edition: 1 };
     store.proclaim(&lock, leader, b"here").await.unwrap();
     assert_eq!(store.look(&lock).await.unwrap().unwrap().leader, leader);
     let leader = Leader { token: held(2, execute(&advisory, &lock, acquire(2)).await), ..leader };

@@ -11,7 +11,7 @@ use tenure_postgres::{
 };
 use tenure_servers::{Server, postgres};
 
-use crate::asking::in_time;
+use crate::asking::{AHEAD, in_time};
 
 /// A database on a server that the tests share.
 pub(crate) struct Database {
@@ -24,6 +24,17 @@ impl Database {
     pub(crate) async fn new() -> Self {
         let database = Self::bare().await;
         init(&database.url()).await.unwrap();
+        database
+    }
+
+    /// Creates a database whose floor is ahead of the clock, so each name counts from `AHEAD + 1`.
+    pub(crate) async fn ahead_of_clock() -> Self {
+        let database = Self::new().await;
+        let floor = format!(
+            "INSERT INTO tenure_v1_lease
+             VALUES (decode(repeat('00', 32), 'hex'), 'tenure:floor', {AHEAD} + 1, NULL, '-infinity')"
+        );
+        database.run(&floor).await;
         database
     }
 

@@ -25,7 +25,7 @@ async fn a_lease_and_an_advisory_lock_of_one_name_are_two_elections() {
     let lease = database.store().await;
     let advisory = PostgresAdvisoryStore::connect(&database.url()).await.unwrap();
     let lock = name("a");
-    execute(&lease, &lock, acquire(1)).await.unwrap();
+    let first = acquired(&lease, &lock, 1).await;
     let drawn = held(2, execute(&advisory, &lock, acquire(2)).await);
-    sql::lease::elections_are_separate((&lease, &advisory), &lock, drawn).await;
+    sql::lease::elections_are_separate((&lease, &advisory), &lock, (first, drawn)).await;
 }

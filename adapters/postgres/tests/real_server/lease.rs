@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use tenure_core::{Failure, Input, Promise, Reply, RequestKind, Token};
+use tenure_core::{Failure, Input, Promise, Reply, RequestKind};
 use tenure_postgres::PostgresStore;
 use tenure_servers::Proxy;
 use tenure_store::{Renewal, Store as _};
@@ -20,10 +20,11 @@ use crate::{asking::*, database::Database};
 #[tokio::test]
 async fn a_lease_is_taken_kept_and_freed() {
     let database = Database::new().await;
-    sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
+    let last = sql::lease::is_acquired_renewed_and_released(&database.store().await).await;
     let client = database.client().await;
     let row = client.query_one("SELECT name, token FROM tenure_v1_lease", &[]).await.unwrap();
-    assert_eq!((row.get::<_, &str>(0), row.get::<_, i64>(1)), ("nightly", 2), "the row stays");
+    assert_eq!(row.get::<_, &str>(0), "nightly", "the row stays");
+    assert_eq!(row.get::<_, i64>(1), last.get().cast_signed());
 }
 
 #[tokio::test]
@@ -32,9 +33,8 @@ async fn a_repeated_acquire_returns_the_same_grant_without_extending_it() {
     let store = database.store().await;
     let lock = name("nightly");
     let request = |term| RequestKind::Acquire { nonce: nonce(1), term, block: false };
-    let grant =
-        |term| Reply::Granted { nonce: nonce(1), token: Token::MIN, promise: Promise::Term(term) };
-    assert_eq!(execute(&store, &lock, request(TTL)).await.unwrap(), grant(TTL));
+    let token = acquired(&store, &lock, 1).await;
+    let grant = |term| Reply::Granted { nonce: nonce(1), token, promise: Promise::Term(term) };
     let client = database.client().await;
     let record = async || {
         let row =

@@ -67,7 +67,7 @@ async fn requests_that_time_out_leave_at_most_one_backend() {
             let port = if is_pooled { pooler.port() } else { database.port() };
             let store = PostgresStore::connect(&database.url_at(port)).await.unwrap();
             let held = name("held");
-            assert_eq!(execute(&store, &held, acquire(1)).await.unwrap(), granted(1, 1));
+            acquired(&store, &held, 1).await;
 
             let administrator = lock_table(&database, "tenure_v1_lease", mode).await;
             for _ in 0..8 {
@@ -79,7 +79,7 @@ async fn requests_that_time_out_leave_at_most_one_backend() {
             blocked_backends_fall_to(&database, is_pooled.into()).await;
 
             administrator.batch_execute("ROLLBACK").await.unwrap();
-            assert_eq!(execute(&store, &name("free"), acquire(2)).await.unwrap(), granted(2, 1));
+            acquired(&store, &name("free"), 2).await;
         }
     }
 }
@@ -132,7 +132,7 @@ async fn a_locked_fence_table_does_not_hold_back_leases() {
         let store = PostgresStore::connect(&database.url_at(port)).await.unwrap();
         let refused = in_time(store.install(b"orders", token(1))).await.unwrap_err();
         assert!(refused.to_string().contains("tenure_v1_fence is locked"), "{refused}");
-        assert_eq!(execute(&store, &name(lock), acquire(1)).await.unwrap(), granted(1, 1));
+        acquired(&store, &name(lock), 1).await;
         blocked_backends_fall_to(&database, 0).await;
     }
 }

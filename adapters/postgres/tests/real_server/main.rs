@@ -8,6 +8,7 @@ mod advisory;
 mod advisory_hand_off;
 mod advisory_waiters;
 mod batches;
+mod clock_tokens;
 mod connecting;
 mod database;
 mod errors;

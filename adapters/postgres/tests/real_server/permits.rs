@@ -77,15 +77,18 @@ async fn is_free(store: &PostgresStore, lock: &str) -> bool {
 
 #[tokio::test]
 async fn permits_share_the_slots_and_the_name_with_separate_leases() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let search = Search::new(3, 1);
 
     // The rival holds slot 2, so two permits get slots 1 and 0, and a third one is refused.
     let rivals_slot = execute(&store, &name("a~slot~2"), acquire(RIVAL)).await.unwrap();
-    assert_eq!(rivals_slot, granted(RIVAL, 1));
-    assert_eq!(take(&store, search, 1).await, Permit { shared_token: 1, slot: 1, slot_token: 1 });
-    let second = Permit { shared_token: 2, slot: 0, slot_token: 1 };
+    assert_eq!(rivals_slot, granted(RIVAL, AHEAD + 1));
+    assert_eq!(
+        take(&store, search, 1).await,
+        Permit { shared_token: AHEAD + 1, slot: 1, slot_token: AHEAD + 1 }
+    );
+    let second = Permit { shared_token: AHEAD + 2, slot: 0, slot_token: AHEAD + 1 };
     assert_eq!(take(&store, search, 2).await, second);
     let full = reply(&store, search, acquire(3)).await;
     assert!(matches!(full, Reply::Busy { retry_after: Some(left), .. } if left <= TTL), "{full:?}");
@@ -108,7 +111,10 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
     assert!(is_free(&store, "a~slot~1").await);
     assert!(is_busy(&store, Search { holds_queue: true, ..search }, 3).await);
     execute(&store, &name("a~turnstile"), release(RIVAL)).await.unwrap();
-    assert_eq!(take(&store, search, 3).await, Permit { shared_token: 3, slot: 1, slot_token: 2 });
+    assert_eq!(
+        take(&store, search, 3).await,
+        Permit { shared_token: AHEAD + 3, slot: 1, slot_token: AHEAD + 2 }
+    );
 
     // A release frees its permit once, and leaves the rival's slot alone.
     for attempt in [2, 3] {
@@ -118,33 +124,42 @@ async fn permits_share_the_slots_and_the_name_with_separate_leases() {
     assert!(!is_free(&store, "a~slot~2").await);
 
     // While the name is held exclusively, a permit is refused and takes no slot.
-    assert_eq!(execute(&store, &name("a"), acquire(RIVAL)).await.unwrap(), granted(RIVAL, 4));
+    assert_eq!(
+        execute(&store, &name("a"), acquire(RIVAL)).await.unwrap(),
+        granted(RIVAL, AHEAD + 4)
+    );
     assert!(is_busy(&store, search, 4).await);
     assert!(is_free(&store, "a~slot~0").await && is_free(&store, "a~slot~1").await);
 
     // Pruning must not make a slot's tokens start again.
     execute(&store, &name("a"), release(RIVAL)).await.unwrap();
     store.pruner().unwrap().prune().await.unwrap();
-    assert_eq!(take(&store, search, 4).await, Permit { shared_token: 5, slot: 1, slot_token: 5 });
+    assert_eq!(
+        take(&store, search, 4).await,
+        Permit { shared_token: AHEAD + 5, slot: 1, slot_token: AHEAD + 5 }
+    );
 }
 
 #[tokio::test]
 async fn the_last_free_slot_is_for_the_holder_of_the_queue() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     execute(&store, &name("a~queue~2"), acquire(RIVAL)).await.unwrap();
     let search = Search::new(2, 0);
-    assert_eq!(take(&store, search, 1).await, Permit { shared_token: 1, slot: 0, slot_token: 1 });
+    assert_eq!(
+        take(&store, search, 1).await,
+        Permit { shared_token: AHEAD + 1, slot: 0, slot_token: AHEAD + 1 }
+    );
     assert!(is_busy(&store, search, 2).await);
     let last = take(&store, Search { holds_queue: true, ..search }, 2).await;
-    assert_eq!(last, Permit { shared_token: 2, slot: 1, slot_token: 1 });
+    assert_eq!(last, Permit { shared_token: AHEAD + 2, slot: 1, slot_token: AHEAD + 1 });
 }
 
 /// A renewal is answered with `Gone` if either the shared hold or the slot has expired.
 #[tokio::test]
 async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
     const TTLS_PER_DAY: u32 = 2_880;
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let search = Search::new(2, 1);
     let for_a_day = RequestKind::Renew { nonce: nonce(1), term: TTL * TTLS_PER_DAY };
@@ -179,7 +194,7 @@ async fn a_renewal_extends_both_parts_and_is_gone_without_either() {
     // An expired slot is free, with a new token.
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
     let permit = take(&store, Search::new(2, 0), 1).await;
-    assert_eq!(permit, Permit { shared_token: 4, slot: 0, slot_token: 2 });
+    assert_eq!(permit, Permit { shared_token: AHEAD + 4, slot: 0, slot_token: AHEAD + 2 });
 }
 
 #[tokio::test]
@@ -203,7 +218,7 @@ async fn an_acquire_whose_slot_is_taken_meanwhile_takes_another_or_nothing() {
 
 #[tokio::test]
 async fn a_repeat_that_overtakes_its_own_commit_takes_no_second_slot() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let first = database.client().await;
     let reader = nonce(1);
@@ -219,7 +234,7 @@ async fn a_repeat_that_overtakes_its_own_commit_takes_no_second_slot() {
     };
     let (reply, ()) = tokio::join!(until_answered(&store, Search::new(2, 0)), commit);
     let slot = Some(SlotGrant { number: 1, token: token(7) });
-    assert_eq!(reply, PermitReply { reply: granted(1, 1), slot });
+    assert_eq!(reply, PermitReply { reply: granted(1, AHEAD + 1), slot });
     assert!(is_free(&store, "a~slot~0").await);
 }
 

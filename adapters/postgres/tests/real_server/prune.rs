@@ -1,7 +1,8 @@
 //! Tests of pruning, which deletes the rows of free locks without letting a token go back.
 //!
-//! The *floor* is a table-wide value: the first token of any lock that has no row. Pruning first
-//! raises it above the tokens of the rows that it will delete.
+//! The *floor* is a table-wide value: the lowest token of any lock that has no row. Pruning first
+//! raises it above the tokens of the rows that it will delete. It matters only if tokens are ahead
+//! of the clock, so most tests start there.
 
 use std::{cell::Cell, time::Duration};
 
@@ -52,22 +53,22 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     let advisory = database.advisory().await;
     assert_eq!(prune(&store).await, 0);
     for lock in ["held", "expired"].map(name) {
-        execute(&store, &lock, acquire(1)).await.unwrap();
-        store.proclaim(&lock, leader(token(1)), b"here").await.unwrap();
+        let token = acquired(&store, &lock, 1).await;
+        store.proclaim(&lock, leader(token), b"here").await.unwrap();
     }
     let drawn = held(1, execute(&advisory, &name("expired"), acquire(1)).await);
     advisory.proclaim(&name("expired"), leader(drawn), b"here").await.unwrap();
     store.install(b"expired", token(1)).await.unwrap();
     // More than one page, with the highest token on the first.
     database
-        .run(
+        .run(&format!(
             "UPDATE tenure_v1_lease SET expires_at = now() WHERE name = 'expired';
              INSERT INTO tenure_v1_lease SELECT sha256(n::text::bytea), n, 1, NULL, '-infinity'
              FROM generate_series(1, 6000) AS n;
              INSERT INTO tenure_v1_lease VALUES
-                 (decode(repeat('01', 32), 'hex'), 'highest', 40, NULL, '-infinity'),
-                 (sha256('high and held'), 'high and held', 900, 'x', 'infinity')",
-        )
+                 (decode(repeat('01', 32), 'hex'), 'highest', {AHEAD} + 40, NULL, '-infinity'),
+                 (sha256('high and held'), 'high and held', {AHEAD} + 900, 'x', 'infinity')",
+        ))
         .await;
 
     // The 6,000 free rows, `highest` and `expired` go. Two held leases and the floor's row stay.
@@ -82,30 +83,30 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     );
     assert!(store.look(&name("held")).await.unwrap().is_some());
 
-    // A pruned name continues above the highest pruned token, which is 40.
-    assert_eq!(use_once(&store, "expired").await, 41);
+    // A pruned name continues above the highest pruned token.
+    assert_eq!(use_once(&store, "expired").await, AHEAD + 41);
     assert_eq!(prune(&store).await, 1);
-    assert_eq!(use_once(&store, "expired").await, 42);
+    assert_eq!(use_once(&store, "expired").await, AHEAD + 42);
 }
 
 #[tokio::test]
 async fn only_the_pruning_user_needs_another_privilege() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let client =
         PostgresStore::connect(&database.url_of_role("client", CLIENT).await).await.unwrap();
     let url = database.url_of_role("pruner", &format!("{CLIENT}{PRUNER}")).await;
-    assert_eq!(use_once(&client, "a").await, 1);
+    assert_eq!(use_once(&client, "a").await, AHEAD + 1);
     let error = client.pruner().unwrap().prune().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Permission);
     assert!(error.to_string().contains("DELETE on tenure_v1_lease"), "{error}");
     assert_eq!(prune(&PostgresStore::connect(&url).await.unwrap()).await, 1);
-    assert_eq!(use_once(&client, "a").await, 2);
+    assert_eq!(use_once(&client, "a").await, AHEAD + 2);
 }
 
 /// An acquire reads the floor and stalls before its insert. Meanwhile the name is used and pruned.
 #[tokio::test]
 async fn pruning_waits_for_an_acquire_that_has_read_the_old_floor() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let slow = database.store().await;
     let fast = database.store().await;
     let gate = database.client().await;
@@ -125,12 +126,12 @@ async fn pruning_waits_for_an_acquire_that_has_read_the_old_floor() {
     let lock = name("a");
     let (reply, ()) = tokio::join!(execute(&slow, &lock, acquire(9)), async {
         database.waits_for("advisory").await;
-        assert_eq!(use_once(&fast, "a").await, 1);
+        assert_eq!(use_once(&fast, "a").await, AHEAD + 1);
         let error = pruner.pruner().unwrap().prune().await.unwrap_err();
         assert!(error.to_string().contains("running for more than"), "{error}");
         gate.batch_execute("SELECT pg_advisory_unlock(1)").await.unwrap();
     });
-    assert_eq!(reply.unwrap(), granted(9, 2));
+    assert_eq!(reply.unwrap(), granted(9, AHEAD + 2));
 }
 
 #[tokio::test]
@@ -153,7 +154,7 @@ async fn pruning_waits_for_no_idle_writer_reader_or_user_of_another_table() {
 /// The row is used again after the floor was raised, so the floor does not cover its token.
 #[tokio::test]
 async fn a_lease_that_is_used_during_pruning_keeps_its_row() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let writer = database.client().await;
     use_once(&store, "a").await;
@@ -162,13 +163,13 @@ async fn a_lease_that_is_used_during_pruning_keeps_its_row() {
     writer.batch_execute(begin).await.unwrap();
     let (removed, ()) = tokio::join!(prune(&store), async {
         database.waits_for("PgSleep").await;
-        assert_eq!(use_once(&store, "a").await, 2);
+        assert_eq!(use_once(&store, "a").await, AHEAD + 2);
         // It began after the floor was raised, so pruning does not wait for it.
         later.batch_execute(begin).await.unwrap();
         writer.batch_execute("COMMIT").await.unwrap();
     });
     assert_eq!(removed, 0);
-    assert_eq!(use_once(&store, "a").await, 3);
+    assert_eq!(use_once(&store, "a").await, AHEAD + 3);
 }
 
 /// Behind a transaction pooler, the server's default isolation level applies.
@@ -195,7 +196,8 @@ async fn an_acquire_whose_snapshot_is_older_than_the_floor_fails() {
     }
 }
 
-async fn send(client: &Client, statement: &Statement<'_>) -> Result<(), Error> {
+/// Sends one of the dialect's statements on a plain client.
+pub(crate) async fn send(client: &Client, statement: &Statement<'_>) -> Result<(), Error> {
     let values: Vec<_> = statement.values().collect();
     let typed: Vec<(&(dyn ToSql + Sync), _)> = values
         .iter()
@@ -210,7 +212,7 @@ async fn send(client: &Client, statement: &Statement<'_>) -> Result<(), Error> {
 
 #[tokio::test]
 async fn tokens_rise_while_clients_lock_and_prune_at_once() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let pool = postgres::pool(database.port(), &[("pool_mode", "transaction")]).unwrap();
     let pooled = PostgresStore::connect(&database.url_at(pool.port())).await.unwrap();
     let stores = [database.store().await, database.store().await, pooled];
@@ -250,9 +252,9 @@ async fn the_advisory_store_removes_the_leader_values_of_free_locks() {
     }
     execute(&store, &name("free"), release(1)).await.unwrap();
     // Only key and kind tell the rows apart.
-    database.run("UPDATE tenure_v1_leader SET token = 1").await;
-    execute(&leases, &name("free"), acquire(1)).await.unwrap();
-    leases.proclaim(&name("free"), leader(token(1)), b"here").await.unwrap();
+    let token = acquired(&leases, &name("free"), 1).await;
+    database.run(&format!("UPDATE tenure_v1_leader SET token = {token}")).await;
+    leases.proclaim(&name("free"), leader(token), b"here").await.unwrap();
     let elsewhere = Database::new().await;
     let other = elsewhere.advisory().await;
     held(1, execute(&other, &name("free"), acquire(1)).await);

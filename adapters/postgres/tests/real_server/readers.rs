@@ -41,28 +41,31 @@ async fn concurrent_readers_are_never_busy_and_lose_no_lease() {
 
 #[tokio::test]
 async fn a_list_that_a_writer_left_behind_does_not_count_and_pruning_keeps_tokens_rising() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let lock = name("a");
     let readers = store.shared().unwrap();
 
     // A reader's lease expires. A writer then takes the row, which still has the old reader list.
-    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
     database.run("UPDATE tenure_v1_lease SET expires_at = now()").await;
     assert_eq!(execute(&readers, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, AHEAD + 2));
 
     // The reader in that list can neither renew, release nor acquire.
     for request in [renew(1), release(1)] {
         assert_eq!(execute(&readers, &lock, request).await.unwrap(), Reply::Gone);
     }
     let busy = execute(&readers, &lock, acquire(1)).await.unwrap();
-    assert!(matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(2))), "{busy:?}");
+    assert!(
+        matches!(busy, Reply::Busy { holder, .. } if holder == Some(token(AHEAD + 2))),
+        "{busy:?}"
+    );
 
     // After the row is pruned, the tokens continue where they stopped.
     assert_eq!(execute(&store, &lock, release(2)).await.unwrap(), Reply::Released);
     assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
-    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, 3));
+    assert_eq!(execute(&readers, &lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 3));
 }
 
 #[tokio::test]
@@ -91,8 +94,8 @@ async fn a_release_or_a_break_wakes_all_readers_and_a_writer() {
             assert_eq!(in_time(received.recv()).await, Some(Input::Hint));
         }
     };
-    execute(&store, &lock, acquire(1)).await.unwrap();
-    let _ = admin.break_lock(&lock, token(1)).await.unwrap();
+    let writer = acquired(&store, &lock, 1).await;
+    let _ = admin.break_lock(&lock, writer).await.unwrap();
     all_wake().await;
     execute(&readers, &lock, acquire(2)).await.unwrap();
     execute(&readers, &lock, release(2)).await.unwrap();

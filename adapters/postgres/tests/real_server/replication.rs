@@ -110,12 +110,12 @@ async fn a_repeated_acquire_is_granted_only_once_the_standby_has_it() {
 
     // Once the standby is back, the acquire is granted, and the grant survives a failover.
     cluster.standby.restart().unwrap();
-    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let first = acquired(&store, &lock, 1).await;
     let promoted = PostgresStore::connect(&cluster.fail_over().await).await.unwrap();
     let next = execute(&promoted, &lock, acquire(2)).await.unwrap();
-    let is_kept = matches!(next, Reply::Busy { holder, .. } if holder == Some(token(1)));
+    let is_kept = matches!(next, Reply::Busy { holder, .. } if holder == Some(first));
     // On a slow machine, the lease may have expired by now.
-    assert!(is_kept || next == granted(2, 2), "{next:?}");
+    assert!(is_kept || leased(2, next) > first, "{next:?}");
 }
 
 #[tokio::test]
@@ -180,9 +180,9 @@ async fn fences_and_leader_values_wait_for_the_standby() {
     let store = cluster.store().await;
     let lock = name("a");
     let advisory = PostgresAdvisoryStore::connect(&cluster.url()).await.unwrap();
-    execute(&store, &lock, acquire(1)).await.unwrap();
+    let held = acquired(&store, &lock, 1).await;
     cluster.standby.kill();
-    let leader = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+    let leader = Leader { nonce: nonce(1), token: held, edition: 1 };
     cluster.assert_unknown(store.proclaim(&lock, leader, b"value")).await;
     let reader = ReadToken::from_grant(token(6));
     // The last is stale, but only by a commit that a failover would undo.

@@ -4,23 +4,27 @@
 //! three values of 8 bytes: the waiter's ID, the start of its wait, and the reservation's expiry.
 
 use tenure_core::{Reply, RequestKind, Seniority};
+use tenure_dialects::{postgres::batches, sql::Step};
 use tenure_postgres::PostgresStore;
 use tenure_store::{Notices, Store as _};
 
 use crate::{
     asking::{reservations::follows_the_rules, *},
     database::Database,
+    prune,
 };
 
 /// Selects the last byte of the ID of the waiter that has the reservation.
 const RESERVED_BY: &str =
     "SELECT get_byte(nonce, 7)::bigint FROM tenure_v1_lease WHERE name = 'tenure:next'";
 
-/// Returns a store with a waiter for `a`, which has the ID 2 and has waited for a minute.
+/// A waiter that has waited for a minute.
+const LONG_WAITER: Seniority = Seniority { id: 2, age_ms: 60_000, reserves: true };
+
+/// Returns a store on which [`LONG_WAITER`] waits for `a`.
 async fn long_waiter(database: &Database) -> (PostgresStore, Notices) {
     let store = database.store().await;
-    let seniority = Seniority { id: 2, age_ms: 60_000, reserves: true };
-    let notices = Notices::new(drop).with_seniority(Some(seniority));
+    let notices = Notices::new(drop).with_seniority(Some(LONG_WAITER));
     let watch = RequestKind::Watch { nonce: nonce(2) };
     execute_with_notices(&store, &name("a"), watch, Some(TTL), &notices).await.unwrap();
     (store, notices)
@@ -68,10 +72,26 @@ async fn the_loser_of_a_race_reserves_the_grant_after_the_winners() {
         .await;
 
     let win =
-        "UPDATE tenure_v1_lease SET token = 8, nonce = 'x', expires_at = now() + interval '1h'";
+        "UPDATE tenure_v1_lease SET token = 50, nonce = 'x', expires_at = now() + interval '1h'";
     refuse_during(&database, win).await;
     let follows = "SELECT token FROM tenure_v1_lease WHERE name = 'tenure:next'";
-    assert_eq!(database.number(follows).await, 8);
+    assert_eq!(database.number(follows).await, 50);
+}
+
+#[tokio::test]
+async fn the_loser_of_a_race_within_a_batch_reserves_the_grant_after_the_winners() {
+    let database = Database::new().await;
+    let rows = [1, 2].map(|number| batches::acquire(b"a", nonce(number), TTL, 0).unwrap());
+    let waiters = [None, Some(LONG_WAITER)].map(batches::waiter);
+    let (_, Step::Send(batch)) = batches::acquire_many(&rows, &waiters, b"a", TTL, drop) else {
+        panic!("nothing to send")
+    };
+    prune::send(&database.client().await, &batch).await.unwrap();
+
+    let token_of = async |name| {
+        database.number(&format!("SELECT token FROM tenure_v1_lease WHERE name = '{name}'")).await
+    };
+    assert_eq!(token_of("tenure:next").await, token_of("a").await);
 }
 
 #[tokio::test]

@@ -39,7 +39,7 @@ async fn a_second_counter_is_refused_for_advisory_locks_only() {
     // Leases still work, separately in each schema.
     for (url, schema) in [(&database.url(), "schema public"), (&other, "schema other")] {
         let store = PostgresStore::connect(url).await.unwrap();
-        assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+        acquired(&store, &name("a"), 1).await;
         let scope = store.scope().unwrap();
         assert!(
             scope.starts_with(schema) && scope.contains("advisory locks are refused"),
@@ -72,7 +72,7 @@ async fn init_adds_no_counter_beside_one_that_is_in_use() {
         assert!(refusal(&url).await.contains("token counter in schema public"));
     }
     let leases = PostgresStore::connect(&other).await.unwrap();
-    assert_eq!(execute(&leases, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    acquired(&leases, &name("a"), 1).await;
 }
 
 #[tokio::test]

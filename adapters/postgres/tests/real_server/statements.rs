@@ -21,10 +21,7 @@ async fn the_schema_as_text_serves_both_stores() {
     // The script can be run again, and can add advisory locks to an existing schema.
     for advisory in [false, true, true] {
         database.run(&format!("BEGIN; {} COMMIT", schema(advisory))).await;
-        assert_eq!(
-            execute(&database.store().await, &name("a"), acquire(1)).await.unwrap(),
-            granted(1, 1)
-        );
+        acquired(&database.store().await, &name("a"), 1).await;
     }
     // The schema is marked for advisory locks, so another one gets no counter.
     database.run("CREATE SCHEMA other").await;
@@ -34,21 +31,21 @@ async fn the_schema_as_text_serves_both_stores() {
 
 #[tokio::test]
 async fn an_expired_lease_is_gone_even_for_its_holder() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let lock = name("a");
     let other = name("other");
     for lock in [&lock, &other] {
-        assert_eq!(execute(&store, lock, acquire(1)).await.unwrap(), granted(1, 1));
+        assert_eq!(execute(&store, lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
     }
     database.run(EXPIRE).await;
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 2));
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(execute(&store, &other, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
-    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, AHEAD + 3));
 }
 
 #[tokio::test]
@@ -79,10 +76,10 @@ async fn an_acquire_waits_for_no_held_row_and_extends_no_lease() {
 
 #[tokio::test]
 async fn only_the_latest_value_of_the_holder_is_published() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let lock = name("a");
-    let leader = |number, edition| Leader { nonce: nonce(1), token: token(number), edition };
+    let leader = |number, edition| Leader { nonce: nonce(1), token: token(AHEAD + number), edition };
     execute(&store, &lock, acquire(1)).await.unwrap();
 
     // A wrong token and an earlier edition are refused. The same edition may be repeated.
@@ -96,7 +93,7 @@ async fn only_the_latest_value_of_the_holder_is_published() {
     // The value of an advisory lock's leader is not shown for the lease of the same name.
     execute(&store, &name("other"), acquire(1)).await.unwrap();
     database
-        .run("INSERT INTO tenure_v1_leader SELECT sha256('other'), 'advisory', 'other', 1, nonce, 1, '' FROM tenure_v1_leader")
+        .run("INSERT INTO tenure_v1_leader SELECT sha256('other'), 'advisory', 'other', token, nonce, 1, '' FROM tenure_v1_leader")
         .await;
     assert_eq!(store.look(&name("other")).await.unwrap(), None);
 

@@ -183,24 +183,23 @@ async fn a_release_notifies_a_waiter_that_has_reserved_without_a_mark() {
     let store = database.store().await;
     let mut bystander = Bystander::new(&database).await;
     Hold::Exclusive.acquire_and_release(&store).await;
-    Hold::Exclusive.acquire_and_release(&store).await;
 
-    // Each case is the grant that the reservation follows, counted from the one that is released,
-    // the reservation's TTL, and the number of notifications.
-    let cases = [(0, "1h", 1), (-1, "1h", 1), (-2, "1h", 0), (0, "-1s", 0)];
+    // The next grant ends the reservation, which still counts until it expires. Each case is its
+    // TTL, and the number of notifications.
+    let cases = [("1h", 1), ("-1s", 0)];
     for hold in [Hold::Exclusive, Hold::Batched, Hold::Reader] {
-        for (follows, ttl, expected) in cases {
+        for (ttl, expected) in cases {
             let reserve = format!(
                 "DELETE FROM tenure_v1_lease WHERE name = 'tenure:next';
                  INSERT INTO tenure_v1_lease SELECT set_byte(key, 31, get_byte(key, 31) # 1), \
-                 'tenure:next', token + 1 + {follows}, int8send(1) || timestamptz_send(now()) \
+                 'tenure:next', token, int8send(1) || timestamptz_send(now()) \
                  || timestamptz_send(now() + interval '{ttl}'), '-infinity' \
                  FROM tenure_v1_lease WHERE name = 'a'"
             );
             database.run(&reserve).await;
 
             hold.acquire_and_release(&store).await;
-            assert_eq!(bystander.count().await, expected, "{hold:?}, {follows}, {ttl}");
+            assert_eq!(bystander.count().await, expected, "{hold:?}, {ttl}");
         }
     }
 }

@@ -46,6 +46,9 @@ pub const fn release(number: u8) -> RequestKind {
     RequestKind::Release { nonce: nonce(number) }
 }
 
+/// A token far ahead of any clock in microseconds. A store with clock tokens counts on from it.
+pub const AHEAD: u64 = 1 << 60;
+
 /// Returns the token with this number.
 #[must_use]
 pub fn token(number: u64) -> Token {
@@ -56,6 +59,19 @@ pub fn token(number: u64) -> Token {
 #[must_use]
 pub fn granted(number: u8, token_number: u64) -> Reply {
     Reply::Granted { nonce: nonce(number), token: token(token_number), promise: Promise::Term(TTL) }
+}
+
+/// Checks that `reply` grants attempt `number` a lease for the full TTL, and returns its token.
+#[track_caller]
+pub fn leased(number: u8, reply: Reply) -> Token {
+    let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+    assert_eq!(reply, granted(number, token.get()));
+    token
+}
+
+/// Acquires a lease as attempt `number`, which must be granted, and returns its token.
+pub async fn acquired(store: &impl Store, lock: &LockName, number: u8) -> Token {
+    leased(number, execute(store, lock, acquire(number)).await.unwrap())
 }
 
 /// Sends a request and returns the reply.

@@ -74,13 +74,13 @@ async fn a_listing_pages_through_100_000_held_locks() {
 
 #[tokio::test]
 async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let [a, b] = ["a", "b"].map(name);
     let break_lock =
-        async |number| store.admin().unwrap().break_lock(&a, token(number)).await.unwrap();
+        async |number| store.admin().unwrap().break_lock(&a, token(AHEAD + number)).await.unwrap();
 
-    // Token 1 of `a` has expired. The live token 1 belongs to another lock.
+    // The first token of `a` has expired. Another lock is held with the same token.
     execute(&store, &a, acquire(1)).await.unwrap();
     let expire = "UPDATE tenure_v1_lease SET expires_at = '2000-01-01'";
     database.client().await.query_drop(expire).await.unwrap();
@@ -88,12 +88,12 @@ async fn a_break_frees_only_the_unexpired_lease_with_that_name_and_token() {
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
 
     // Once `a` is held again, only its new token breaks it.
-    assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &a, acquire(1)).await.unwrap(), granted(1, AHEAD + 2));
     assert_eq!(break_lock(1).await, BreakOutcome::NotHeld);
     let BreakOutcome::Freed { remaining: Some(left) } = break_lock(2).await else { panic!() };
     assert!(!left.is_zero() && left <= TTL);
     assert_eq!(execute(&store, &a, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(execute(&store, &a, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(execute(&store, &a, acquire(2)).await.unwrap(), granted(2, AHEAD + 3));
 }
 
 #[tokio::test]

@@ -130,7 +130,7 @@ async fn the_schema_text_is_all_that_a_database_needs() {
     }
     let store = database.store().await;
     let lock = name(database.name());
-    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    acquired(&store, &lock, 1).await;
     assert_eq!(store.leaders().unwrap().look(&lock).await.unwrap(), None);
     store.fences().unwrap().install(b"a", token(1)).await.unwrap();
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();

@@ -1,7 +1,8 @@
 //! Tests of pruning, which deletes the rows of free locks without letting a token go back.
 //!
 //! The *floor* is a table-wide minimum for the tokens of locks that have no row. It is kept in a
-//! row named `tenure:floor`, and pruning raises it before it deletes anything.
+//! row named `tenure:floor`, and pruning raises it before it deletes anything. For leases it
+//! matters only if tokens are ahead of the clock, so most tests start there.
 
 use std::cell::{Cell, RefCell};
 
@@ -52,6 +53,12 @@ async fn names(admin: &mut Conn, table: &str) -> Vec<String> {
     admin.query(format!("SELECT name FROM tenure_v1_{table} ORDER BY name")).await.unwrap()
 }
 
+/// Sets the last token of `lock` to [`AHEAD`].
+async fn move_ahead_of_clock(admin: &mut Conn, lock: &str) {
+    let update = "UPDATE tenure_v1_lease SET token = ? WHERE name = ?";
+    admin.exec_drop(update, (AHEAD, lock)).await.unwrap();
+}
+
 /// Makes the acquires of `lock` wait in a trigger until [`open_gate`].
 async fn close_gate(admin: &mut Conn, lock: &str) {
     let trigger = format!(
@@ -91,8 +98,9 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     assert_eq!(prune(&store).await, 0);
     assert_eq!(names(&mut admin, "lease").await, ["held"], "nothing to remove needs no floor");
 
-    // More than two batches of expired leases, with the tokens 1 to 1200.
-    let row = |n| format!("(UNHEX(SHA2('job {n}', 256)), 'job {n}', {n}, NULL, '2001-01-01')");
+    // More than two batches of expired leases, with tokens ahead of the clock.
+    let row =
+        |n| format!("(UNHEX(SHA2('job {n}', 256)), 'job {n}', {AHEAD} + {n}, NULL, '2001-01-01')");
     let rows: Vec<_> = (1..=1200).map(row).collect();
     let insert = format!(
         "INSERT INTO tenure_v1_lease (key_hash, name, token, nonce, expires_at) VALUES {}",
@@ -106,7 +114,8 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
     execute(&store, &name("resigned"), release(1)).await.unwrap();
     store.fences().unwrap().install(b"resigned", token(1)).await.unwrap();
     take(&store, "high").await;
-    admin.query_drop("UPDATE tenure_v1_lease SET token = 9000 WHERE name = 'high'").await.unwrap();
+    let raise = format!("UPDATE tenure_v1_lease SET token = {AHEAD} + 9000 WHERE name = 'high'");
+    admin.query_drop(raise).await.unwrap();
     use_once(&store, "last").await;
     let exhaust = "UPDATE tenure_v1_lease SET token = 9223372036854775807 WHERE name = 'last'";
     admin.query_drop(exhaust).await.unwrap();
@@ -120,13 +129,13 @@ async fn free_leases_go_and_held_leases_and_fences_stay() {
         execute(&store, &name("held"), renew(1)).await.unwrap(),
         Reply::Renewed { term: TTL }
     );
-    assert_eq!(take(&store, "job 1200").await, 1201);
+    assert_eq!(take(&store, "job 1200").await, AHEAD + 1201);
 
     // Pruning a lower token does not lower the floor. A lock may also be named `tenure:floor`.
     execute(&store, &name("held"), release(1)).await.unwrap();
     assert_eq!(prune(&store).await, 1);
-    assert_eq!(take(&store, "tenure:floor").await, 1201);
-    assert_eq!(take(&store, "job 7").await, 1201);
+    assert_eq!(take(&store, "tenure:floor").await, AHEAD + 1201);
+    assert_eq!(take(&store, "job 7").await, AHEAD + 1201);
 }
 
 #[tokio::test]
@@ -176,7 +185,8 @@ async fn an_acquire_that_has_read_the_floor_holds_up_the_prune() {
             use_once(&store, "earlier").await;
             prune(&store).await;
         }
-        let before = use_once(&store, "a").await;
+        use_once(&store, "a").await;
+        move_ahead_of_clock(&mut admin, "a").await;
         close_gate(&mut admin, "a").await;
         let (after, ()) = tokio::join!(take(&store, "a"), async {
             until_state(&mut admin, "User lock").await;
@@ -195,13 +205,13 @@ async fn an_acquire_that_has_read_the_floor_holds_up_the_prune() {
             open_gate(&mut admin).await;
             pruning.await.unwrap();
         });
-        assert_eq!(after, before + 1);
+        assert_eq!(after, AHEAD + 1);
     }
 }
 
 #[tokio::test]
 async fn what_changes_during_a_prune_stays() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let mut admin = database.client().await;
     use_once(&store, "earlier").await;
@@ -212,9 +222,10 @@ async fn what_changes_during_a_prune_stays() {
     let changes = "
         UPDATE tenure_v1_lease SET expires_at = UTC_TIMESTAMP() + INTERVAL 1 HOUR
             WHERE name = 'held again';
-        UPDATE tenure_v1_lease SET token = 3 WHERE name = 'used again';
+        UPDATE tenure_v1_lease SET token = token + 1 WHERE name = 'used again';
         -- A new leader, as seen by a statement that began before its lease.
-        INSERT INTO tenure_v1_leader VALUES (UNHEX(SHA2('new', 256)), 'lease', 'new', 3, '', 1, '')";
+        INSERT INTO tenure_v1_leader SELECT UNHEX(SHA2('new', 256)), 'lease', 'new', token, '', 1, ''
+            FROM tenure_v1_lease WHERE name = 'used again'";
     let (mut batch, mut step) = dialect::start(Kind::Lease, None);
     while let Step::Send(statement) = &step {
         if statement.text().starts_with("DELETE FROM tenure_v1_lease") {
@@ -252,7 +263,7 @@ async fn without_a_floor_a_slow_acquire_delays_no_new_name() {
 
 #[tokio::test]
 async fn tokens_rise_while_clients_and_prunes_run_together() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     contend(&database, async || database.store().await).await;
     contend(&database, async || MySqlGetLockStore::connect(&database.url()).await.unwrap()).await;
 }
@@ -311,13 +322,14 @@ async fn only_the_pruner_needs_more_privileges_and_no_table_is_added() {
     admin.query_drop(setup).await.unwrap();
     let url = database.url().replace("root@", &format!("{user}@"));
     let store = MySqlStore::connect(&url).await.unwrap();
-    assert_eq!(use_once(&store, "a").await, 1);
+    use_once(&store, "a").await;
+    move_ahead_of_clock(&mut admin, "a").await;
     let error = store.pruner().unwrap().prune().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Permission, "{error}");
     assert!(error.to_string().contains("LOCK TABLES"), "{error}");
 
     assert_eq!(prune(&database.store().await).await, 1);
-    assert_eq!(use_once(&store, "a").await, 2, "a connected client uses the new floor");
+    assert_eq!(use_once(&store, "a").await, AHEAD + 1, "a connected client uses the new floor");
 
     let grants = format!("GRANT SELECT, INSERT, UPDATE, DELETE, LOCK TABLES ON {user}.* TO {user}");
     admin
@@ -344,11 +356,11 @@ async fn a_client_that_knows_no_floor_still_shares_the_lock() {
     old.query_drop(SESSION).await.unwrap();
     use_once(&store, "earlier").await;
     prune(&store).await;
-    assert_eq!(take(&store, "a").await, 2);
+    let held = take(&store, "a").await;
     old.query_drop(OLD_ACQUIRE).await.unwrap();
     assert_eq!(old.last_insert_id(), None, "it is refused");
     execute(&store, &name("a"), release(1)).await.unwrap();
     old.query_drop(OLD_ACQUIRE).await.unwrap();
-    assert_eq!(old.last_insert_id(), Some(3));
+    assert_eq!(old.last_insert_id(), Some(held + 1), "it counts on from a clock token");
     assert!(matches!(execute(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
 }

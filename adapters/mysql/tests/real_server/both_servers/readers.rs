@@ -80,7 +80,7 @@ async fn delayed(
 
 #[tokio::test]
 async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let readers = database.store().await.shared().unwrap();
     let lock = name("a");
     let joins = async |number| {
@@ -91,22 +91,22 @@ async fn a_slow_reader_is_not_starved_by_others_that_change_the_list() {
     joins(1).await;
     assert_eq!(
         delayed(&database, "a", acquire(9), async || joins(2).await).await,
-        Some(granted(9, 3))
+        Some(granted(9, AHEAD + 3))
     );
     let renewed = delayed(&database, "a", renew(9), async || joins(3).await).await;
     assert_eq!(renewed, Some(Reply::Renewed { term: TTL }));
     let released = delayed(&database, "a", release(9), async || joins(4).await).await;
     assert_eq!(released, Some(Reply::Released));
 
-    // Only the slow reader, which had token 3, has left.
+    // Only the slow reader, which had the third token, has left.
     let status = readers.admin().unwrap().status(&lock).await.unwrap();
     let tokens: Vec<_> = status.grants.iter().map(|grant| grant.token.unwrap().get()).collect();
-    assert_eq!(tokens, [1, 2, 4, 5]);
+    assert_eq!(tokens, [1, 2, 4, 5].map(|count| AHEAD + count));
 }
 
 #[tokio::test]
 async fn a_write_that_was_overtaken_changes_nothing() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let readers = store.shared().unwrap();
     let read = async |lock, request| {
@@ -159,7 +159,7 @@ async fn a_write_that_was_overtaken_changes_nothing() {
         assert_eq!(store.pruner().unwrap().prune().await.unwrap(), 1);
     });
     assert_eq!(pruned.await, None, "its token is below the new floor");
-    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, AHEAD + 2));
 }
 
 #[tokio::test]

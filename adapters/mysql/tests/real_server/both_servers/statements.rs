@@ -26,13 +26,13 @@ fn leader(number: u8, token_number: u64, edition: u32) -> Leader {
 
 #[tokio::test]
 async fn a_request_changes_only_its_own_unexpired_lease() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let mut admin = database.client().await;
     let lock = name("a");
     let other = name("b");
-    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease";
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
+    let row = "SELECT token, nonce, CAST(expires_at AS CHAR) FROM tenure_v1_lease WHERE name = 'a'";
     let before: Option<(i64, Vec<u8>, String)> = admin.query_first(row).await.unwrap();
 
     // Requests with another nonce, or for another lock, leave the row unchanged.
@@ -49,9 +49,9 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
     admin.query_drop(EXPIRE).await.unwrap();
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
     assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Gone);
-    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 2));
+    assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, AHEAD + 2));
     admin.query_drop(EXPIRE).await.unwrap();
-    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, 3));
+    assert_eq!(execute(&store, &lock, acquire(2)).await.unwrap(), granted(2, AHEAD + 3));
     assert_eq!(execute(&store, &lock, renew(2)).await.unwrap(), Reply::Renewed { term: TTL });
 }
 
@@ -59,7 +59,7 @@ async fn a_request_changes_only_its_own_unexpired_lease() {
 /// the disk. So a repeated acquire adds one microsecond to the expiry.
 #[tokio::test]
 async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
-    let database = Database::new().await;
+    let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let mut admin = database.client().await;
     let readers = store.shared().unwrap();
@@ -70,18 +70,18 @@ async fn a_repeated_acquire_changes_its_row_and_keeps_its_token() {
     };
     execute(&store, &name("a"), acquire(1)).await.unwrap();
     let before = expiry("a").await;
-    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
     assert!(matches!(execute(&store, &name("a"), acquire(2)).await.unwrap(), Reply::Busy { .. }));
     assert_eq!(expiry("a").await, before + 1);
     // The first repeat has not raised the stored token.
-    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&store, &name("a"), acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
 
     // A reader's repeated acquire does the same.
     for reader in [1, 2] {
         execute(&readers, &name("b"), acquire(reader)).await.unwrap();
     }
     let before = expiry("b").await;
-    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, 1));
+    assert_eq!(execute(&readers, &name("b"), acquire(1)).await.unwrap(), granted(1, AHEAD + 1));
     assert_eq!(expiry("b").await, before + 1);
     for reader in [1, 2] {
         assert_eq!(execute(&readers, &name("b"), release(reader)).await.unwrap(), Reply::Released);
@@ -101,23 +101,27 @@ async fn publish(store: &impl Store, database: &Database) {
     let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
     let leaders = store.leaders().unwrap();
     let visible = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
-    execute(store, &lock, acquire(1)).await.unwrap();
+    let take = async |number| match execute(store, &lock, acquire(number)).await.unwrap() {
+        Reply::Granted { token, .. } => token.get(),
+        other => panic!("{other:?}"),
+    };
+    let first = take(1).await;
     execute(store, &other, acquire(1)).await.unwrap();
-    leaders.proclaim(&lock, leader(1, 2, 1), b"wrong token").await.unwrap_err();
+    leaders.proclaim(&lock, leader(1, first + 1, 1), b"wrong token").await.unwrap_err();
     for _ in 0..2 {
-        leaders.proclaim(&lock, leader(1, 1, 5), b"five").await.unwrap();
+        leaders.proclaim(&lock, leader(1, first, 5), b"five").await.unwrap();
     }
-    leaders.proclaim(&lock, leader(1, 1, 4), b"four").await.unwrap_err();
-    assert_eq!(visible(&lock).await, Some((leader(1, 1, 5), b"five".to_vec())));
+    leaders.proclaim(&lock, leader(1, first, 4), b"four").await.unwrap_err();
+    assert_eq!(visible(&lock).await, Some((leader(1, first, 5), b"five".to_vec())));
     assert_eq!(visible(&other).await, None);
 
     // A former holder cannot publish, and the next one does not inherit its value.
     execute(store, &lock, release(1)).await.unwrap();
-    leaders.proclaim(&lock, leader(1, 1, 6), b"released").await.unwrap_err();
-    execute(store, &lock, acquire(2)).await.unwrap();
+    leaders.proclaim(&lock, leader(1, first, 6), b"released").await.unwrap_err();
+    let second = take(2).await;
     assert_eq!(visible(&lock).await, None);
-    leaders.proclaim(&lock, leader(2, 2, 1), b"next").await.unwrap();
-    assert_eq!(visible(&lock).await, Some((leader(2, 2, 1), b"next".to_vec())));
+    leaders.proclaim(&lock, leader(2, second, 1), b"next").await.unwrap();
+    assert_eq!(visible(&lock).await, Some((leader(2, second, 1), b"next".to_vec())));
 }
 
 #[tokio::test]
@@ -125,11 +129,11 @@ async fn a_value_waits_for_an_uncommitted_reclaim_and_is_then_refused() {
     let database = Database::new().await;
     let store = database.store().await;
     let lock = name("a");
-    execute(&store, &lock, acquire(1)).await.unwrap();
+    let held = acquired(&store, &lock, 1).await.get();
     let mut admin = database.client().await;
     let mut tx = admin.start_transaction(TxOpts::default()).await.unwrap();
-    tx.query_drop("UPDATE tenure_v1_lease SET token = 2").await.unwrap();
-    let mut proclaiming = store.leaders().unwrap().proclaim(&lock, leader(1, 1, 1), b"late");
+    tx.query_drop("UPDATE tenure_v1_lease SET token = token + 1").await.unwrap();
+    let mut proclaiming = store.leaders().unwrap().proclaim(&lock, leader(1, held, 1), b"late");
     tokio::select! {
         result = &mut proclaiming => drop(result.unwrap_err()),
         () = database.waits_for_row() => {
@@ -189,18 +193,15 @@ async fn a_holders_fence_is_named_after_its_lock() {
 }
 
 #[tokio::test]
-async fn a_new_name_starts_at_one() {
-    async fn check(store: &impl Store, database: &Database) {
-        let [used, new] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
-        for request in [acquire(1), release(1), acquire(1)] {
-            execute(store, &used, request).await.unwrap();
-        }
-        let reply = execute(store, &new, acquire(1)).await.unwrap();
-        assert!(matches!(reply, Reply::Granted { token: Token::MIN, .. }), "{reply:?}");
-    }
+async fn a_new_get_lock_name_starts_at_one() {
     let database = Database::new().await;
-    check(&database.store().await, &database).await;
-    check(&MySqlGetLockStore::connect(&database.url()).await.unwrap(), &database).await;
+    let store = MySqlGetLockStore::connect(&database.url()).await.unwrap();
+    let [used, new] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
+    for request in [acquire(1), release(1), acquire(1)] {
+        execute(&store, &used, request).await.unwrap();
+    }
+    let reply = execute(&store, &new, acquire(1)).await.unwrap();
+    assert!(matches!(reply, Reply::Granted { token: Token::MIN, .. }), "{reply:?}");
 }
 
 #[tokio::test]

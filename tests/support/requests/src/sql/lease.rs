@@ -1,6 +1,6 @@
 //! Checks of a store that keeps its leases in an SQL table.
 //!
-//! In `acquire(n)` and `granted(n, token)`, `n` identifies an attempt and determines its nonce.
+//! In `acquire(n)`, `n` identifies an attempt and determines its nonce.
 
 use std::time::Duration;
 
@@ -9,36 +9,38 @@ use tenure_proxy::Proxy;
 use tenure_store::{Inspection, LockName, Store};
 
 use crate::requests::{
-    TTL, acquire, execute, execute_within, granted, in_time, name, nonce, release, renew, token,
+    TTL, acquire, acquired, execute, execute_within, in_time, name, nonce, release, renew, token,
 };
 
 const PERMANENT: Failure = Failure::Refused { permanent: true, retry_after: None };
 
-/// Checks two grants of the lock `nightly`, which is free afterwards.
-pub async fn is_acquired_renewed_and_released(store: &impl Store) {
+/// Checks two grants of the lock `nightly`, which is free afterwards. Returns the last token.
+pub async fn is_acquired_renewed_and_released(store: &impl Store) -> Token {
     let lock = name("nightly");
-    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    let first = acquired(store, &lock, 1).await;
 
     // A second attempt and an inspection both report the holder's token and its remaining time.
     let busy = execute(store, &lock, acquire(2)).await.unwrap();
     let is_most_of_ttl =
         |left: Option<Duration>| left.is_some_and(|left| left <= TTL && left > TTL / 2);
     assert!(
-        matches!(busy, Reply::Busy { retry_after, holder } if is_most_of_ttl(retry_after) && holder == Token::new(1)),
+        matches!(busy, Reply::Busy { retry_after, holder } if is_most_of_ttl(retry_after) && holder == Some(first)),
         "{busy:?}"
     );
     let held = store.inspect(&lock).await.unwrap();
     assert!(
-        matches!(held, Inspection::Held { token, remaining, .. } if is_most_of_ttl(remaining) && token == Token::new(1)),
+        matches!(held, Inspection::Held { token, remaining, .. } if is_most_of_ttl(remaining) && token == Some(first)),
         "{held:?}"
     );
 
-    // After a renewal and a release, the next grant has the next token.
+    // After a renewal and a release, the next grant has a higher token.
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(execute(store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_eq!(store.inspect(&lock).await.unwrap(), Inspection::Free);
-    assert_eq!(execute(store, &lock, acquire(2)).await.unwrap(), granted(2, 2));
+    let second = acquired(store, &lock, 2).await;
+    assert!(second > first);
     assert_eq!(execute(store, &lock, release(2)).await.unwrap(), Reply::Released);
+    second
 }
 
 /// Checks that only the holder's nonce renews and releases, and that a renewal creates nothing.
@@ -47,9 +49,8 @@ pub async fn obeys_only_the_holder(store: &impl Store) {
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
 
     // The repeated acquire returns the same grant.
-    for _ in 0..2 {
-        assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
-    }
+    let first = acquired(store, &lock, 1).await;
+    assert_eq!(acquired(store, &lock, 1).await, first);
     assert_eq!(execute(store, &lock, renew(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(store, &lock, release(2)).await.unwrap(), Reply::Gone);
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
@@ -69,8 +70,10 @@ pub async fn expires_and_is_never_shortened(store: &impl Store) {
     execute(store, &lock, RequestKind::Acquire { nonce: nonce(1), term, block: false })
         .await
         .unwrap();
-    in_time(async { while execute(store, &lock, acquire(2)).await.unwrap() != granted(2, 2) {} })
-        .await;
+    in_time(async {
+        while let Reply::Busy { .. } = execute(store, &lock, acquire(2)).await.unwrap() {}
+    })
+    .await;
     assert_eq!(execute(store, &lock, renew(1)).await.unwrap(), Reply::Gone);
 
     // A renewal for one microsecond leaves the second lease held.
@@ -94,7 +97,7 @@ pub async fn accepts_any_name(store: &impl Store) {
     ];
     let locks = names.map(|name| LockName::new(name).unwrap());
     for lock in &locks {
-        assert_eq!(execute(store, lock, acquire(1)).await.unwrap(), granted(1, 1), "{lock}");
+        acquired(store, lock, 1).await;
     }
     for lock in &locks {
         assert!(matches!(execute(store, lock, acquire(2)).await.unwrap(), Reply::Busy { .. }));
@@ -113,7 +116,7 @@ pub async fn reconnects_after_a_cut(store: &impl Store, proxy: &Proxy) {
     });
     assert_eq!(reply.unwrap_err().failure(), Failure::Unknown);
     proxy.hold(false);
-    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    acquired(store, &lock, 1).await;
 }
 
 /// Checks that a connection is replaced after an acquire of `nightly` has timed out on it.
@@ -132,7 +135,7 @@ pub async fn reconnects_after_silence(store: &impl Store, proxy: &Proxy) {
     };
     tokio::join!(in_time(heard), acquiring);
     proxy.swallow(false);
-    assert_eq!(execute(store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+    acquired(store, &lock, 1).await;
 }
 
 /// Checks that a database without the table of leaders grants locks, and explains how to get elections.
@@ -150,14 +153,13 @@ pub async fn locks_without_elections(store: &impl Store, lock: &LockName) {
 }
 
 /// Checks that a lease and a session lock of the same name each have their own leader. The caller
-/// must hold the lease as attempt 1 with token 1, and the session lock as attempt 2 with
-/// `session_token`.
+/// must hold the lease as attempt 1, and the session lock as attempt 2, with these tokens.
 pub async fn elections_are_separate(
     (lease, session): (&impl Store, &impl Store),
     lock: &LockName,
-    session_token: Token,
+    (lease_token, session_token): (Token, Token),
 ) {
-    let first = Leader { nonce: nonce(1), token: token(1), edition: 1 };
+    let first = Leader { nonce: nonce(1), token: lease_token, edition: 1 };
     let second = Leader { nonce: nonce(2), token: session_token, edition: 1 };
     lease.leaders().unwrap().proclaim(lock, first, b"one").await.unwrap();
     session.leaders().unwrap().proclaim(lock, second, b"two").await.unwrap();

@@ -14,7 +14,7 @@ use tenure_core::{Nonce, Reply, RequestKind};
 use tenure_store::{BreakOutcome, Inspection, LockName, Store};
 use tokio::task::JoinSet;
 
-use crate::requests::{TTL, acquire, execute, granted, name, release, renew, token};
+use crate::requests::{AHEAD, TTL, acquire, acquired, execute, name, release, renew, token};
 
 const VECTORS: &str = include_str!("../../../../../adapters/dialects/tests/readers.tsv");
 
@@ -61,11 +61,13 @@ pub async fn follows_the_vectors(
         let to_vector = |time: i64| now + ((time - real_now) / STRETCH).div_euclid(SECOND) * SECOND;
         let request: Vec<_> = request.split(' ').collect();
 
-        // Store the vector's row. An acquire's fourth word is the token that the row issues next.
+        // Store the vector's row. An acquire's fourth word is the token that the row issues next. It is
+        // moved ahead of the clock, from which the store would otherwise take it.
+        let next = request.get(3).map(|next| next.parse::<i64>().unwrap().max(AHEAD.cast_signed()));
         let highest = fields(stored, TOKEN_FIELD).max().unwrap_or(1);
         let latest = if outcome == "malformed" { None } else { fields(stored, EXPIRY_FIELD).max() };
         let before = StoredRow {
-            token: request.get(3).map_or(highest, |next| next.parse::<i64>().unwrap() - 1),
+            token: next.map_or(highest, |next| next - 1),
             readers: map_expiries(stored, |time| Some(to_real(time))),
             expires_at: to_real(latest.unwrap_or(if stored == "-" { now } else { now + SECOND })),
         };
@@ -74,7 +76,8 @@ pub async fn follows_the_vectors(
         // Send the request, and compare its reply.
         let actual = run_vector(store, case, &request).await;
         let expected = match outcome.split(' ').collect::<Vec<_>>()[..] {
-            ["joined" | "listed", token] => format!("granted {token}"),
+            ["joined", _] => format!("granted {}", next.unwrap()),
+            ["listed", token] => format!("granted {token}"),
             ["full" | "malformed", ..] if request[0] == "acquire" => "busy".into(),
             ["malformed"] => "gone".into(),
             _ => outcome.into(),
@@ -98,7 +101,11 @@ pub async fn follows_the_vectors(
         // A store may keep expired entries, which do not count.
         let StoredRow { token, readers, expires_at } = after.unwrap();
         let readers = map_expiries(&readers, |time| (time > real_now).then(|| to_vector(time)));
-        assert_eq!((&*readers, &*to_vector(expires_at).to_string()), (list, expiry), "{case}");
+        let list = match next {
+            Some(next) => list.replace(&format!(":{}:", request[3]), &format!(":{next}:")),
+            None => list.to_owned(),
+        };
+        assert_eq!((readers, &*to_vector(expires_at).to_string()), (list, expiry), "{case}");
         assert_eq!(token, before.token + i64::from(outcome.starts_with("joined")), "{case}");
     }
 }
@@ -132,7 +139,8 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
         let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
         token
     });
-    assert_eq!(tokens.collect::<BTreeSet<_>>(), (1..=128).map(token).collect());
+    let tokens: BTreeSet<_> = tokens.collect();
+    assert_eq!(tokens.len(), 128);
     assert!(matches!(execute(&readers[0], &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
     assert!(matches!(execute(writer, &lock, acquire(200)).await, Ok(Reply::Busy { .. })));
 
@@ -141,8 +149,8 @@ pub async fn concurrent_readers_all_succeed(stores: &[impl Store]) {
     assert_eq!(all(release).await, [Reply::Released; 128]);
     assert_eq!(writer.inspect(&lock).await.unwrap(), Inspection::Free);
 
-    // The writer now gets the next token. Readers can neither join nor release its lease.
-    assert_eq!(execute(writer, &lock, acquire(200)).await.unwrap(), granted(200, 129));
+    // The writer now gets a higher token. Readers can neither join nor release its lease.
+    assert!(acquired(writer, &lock, 200).await > *tokens.last().unwrap());
     assert!(matches!(execute(&readers[0], &lock, acquire(1)).await, Ok(Reply::Busy { .. })));
     assert_eq!(execute(&readers[0], &lock, release(200)).await.unwrap(), Reply::Gone);
 }

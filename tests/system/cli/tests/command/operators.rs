@@ -56,30 +56,46 @@ fn a_lock_that_was_broken_before_the_release_gives_a_warning() {
     }
 }
 
-/// On PostgreSQL each slot counts its tokens from 1, and so do the permits' shared holds.
+/// A token that is ahead of the clock.
+const FIRST: u64 = 1 << 60;
+
+/// Returns the command line that prepares PostgreSQL so that each slot counts its tokens from
+/// [`FIRST`], as do the permits' shared holds. It then runs `statement`.
+fn init_ahead_of_clock(statement: &str) -> String {
+    format!(
+        "tenure store init && psql $TENURE_STORE -c \"INSERT INTO tenure_v1_lease VALUES \
+         (decode(repeat('00', 32), 'hex'), 'tenure:floor', {FIRST}, NULL, '-infinity'); {statement}\""
+    )
+}
+
 #[test]
 fn break_frees_exactly_one_permit() {
     let deployment = find("postgres").unwrap().start().unwrap();
     let home = Home::new();
     let url = deployment.url();
     let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
-    assert!(tenure("tenure store init").status.success());
+    let break_permit =
+        |token: u64, options: &str| tenure(&format!("tenure break n --token {token} {options}"));
+    assert!(tenure(&init_ahead_of_clock("")).status.success());
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
 
-    // Both slots have token 1, so `break` asks for the slot. Its advice leaves out the password.
-    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(exit::USAGE));
+    // Both slots have one token, so `break` asks for the slot. Its advice leaves out the password.
+    assert_eq!(break_permit(FIRST, "").status.code(), Some(exit::USAGE));
     let secret = format!("{url}{}password=s3cr3t", if url.contains('?') { '&' } else { '?' });
-    let message = stderr(&tenure(&format!("tenure break --store '{secret}' n --token 1")));
-    assert!(message.contains("--token 1 --slot 1 n") && !message.contains("s3cr3t"), "{message}");
+    let message = stderr(&tenure(&format!("tenure break --store '{secret}' n --token {FIRST}")));
+    assert!(
+        message.contains(&format!("--token {FIRST} --slot 1 n")) && !message.contains("s3cr3t"),
+        "{message}"
+    );
 
-    // Token 2 belongs to a shared hold, not to a slot, so it frees nothing. With `--slot`, token 1
-    // frees that permit and leaves the other.
-    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(exit::STALE));
-    assert!(tenure("tenure break n --token 1 --slot 1").status.success());
+    // The second token belongs to a shared hold, not to a slot, so it frees nothing. With `--slot`,
+    // the first frees that permit and leaves the other.
+    assert_eq!(break_permit(FIRST + 1, "").status.code(), Some(exit::STALE));
+    assert!(break_permit(FIRST, "--slot 1").status.success());
     let status = stdout(&tenure("tenure status n"));
     assert!(status.starts_with("held by 1 permit:") && status.contains("(slot 0,"), "{status}");
-    assert!(tenure("tenure break n --token 1 --slot 0").status.success());
+    assert!(break_permit(FIRST, "--slot 0").status.success());
     assert!(tenure("tenure run -n n true").status.success());
 }
 
@@ -90,16 +106,14 @@ fn break_does_not_take_a_permits_shared_hold_for_a_reader() {
     let home = Home::new();
     let url = deployment.url();
     let tenure = |line: &str| home.shell(line).env("TENURE_STORE", &url).output().unwrap();
-    assert!(
-        tenure("tenure store init && psql -c 'DROP TABLE tenure_v1_holder' $TENURE_STORE")
-            .status
-            .success()
-    );
+    let break_permit =
+        |token: u64, options: &str| tenure(&format!("tenure break n --token {token} {options}"));
+    assert!(tenure(&init_ahead_of_clock("DROP TABLE tenure_v1_holder")).status.success());
     let _holders =
         [(); 2].map(|()| home.hold(&["--store", &url, "--ttl", "1h", "--limit", "2", "n"]));
-    // Both slots have token 1, and the shared holds have 1 and 2.
-    assert_eq!(tenure("tenure break n --token 1").status.code(), Some(exit::USAGE));
-    assert_eq!(tenure("tenure break n --token 2").status.code(), Some(exit::STALE));
+    // Both slots have the first token, and the shared holds have the first two.
+    assert_eq!(break_permit(FIRST, "").status.code(), Some(exit::USAGE));
+    assert_eq!(break_permit(FIRST + 1, "").status.code(), Some(exit::STALE));
     let status = stdout(&tenure("tenure status n"));
     assert!(status.starts_with("held by 2 readers and 2 permits"), "{status}");
 }

@@ -7,8 +7,13 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
+use regex::Regex;
 
-/// Fails unless `dump` contains each line of every release's fixture `name`.
+/// A token that is the server's time in microseconds.
+const CLOCK_TOKEN: &str = r"\b\d{16}\b";
+
+/// Fails unless `dump` contains each line of every release's fixture `name`. A clock token
+/// stands for any token, because earlier releases counted from 1.
 pub(crate) fn compare(name: &str, dump: &[String]) -> Result<()> {
     let releases = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../released"))?;
     let fixtures = releases.flat_map(|release| fs::read_to_string(path(&release?.path(), name)));
@@ -16,8 +21,16 @@ pub(crate) fn compare(name: &str, dump: &[String]) -> Result<()> {
     ensure!(!fixtures.trim().is_empty(), "no release has the layout {name}");
     let released: BTreeSet<_> = fixtures.lines().collect();
     let current: BTreeSet<_> = dump.iter().map(String::as_str).collect();
-    let missing: Vec<_> = released.difference(&current).copied().collect();
+    let mut missing: Vec<_> = released.difference(&current).copied().collect();
     let added: Vec<_> = current.difference(&released).copied().collect();
+
+    let clock_token = Regex::new(CLOCK_TOKEN)?;
+    for line in &added {
+        let parts: Vec<_> = clock_token.split(line).map(regex::escape).collect();
+        let with_any_token = Regex::new(&format!("^{}$", parts.join(r"\d+")))?;
+        missing.retain(|line| !with_any_token.is_match(line));
+    }
+
     ensure!(
         missing.is_empty(),
         "the layout {name} has changed\nmissing or changed:\n  {}\nin no release:\n  {}",
