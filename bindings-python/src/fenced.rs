@@ -269,6 +269,7 @@ fn failure(error: Error) -> RawStep {
         Error::Stale { .. } => "stale",
         Error::Blocked { .. } => "timeout",
         Error::NotInitialised => "not_initialised",
+        Error::Permission => "permission",
         Error::Client => "client",
         Error::Nested
         | Error::AlreadyOpen

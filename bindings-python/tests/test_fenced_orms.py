@@ -137,6 +137,14 @@ def test_a_missing_table_says_how_to_create_it(holder, postgres):
     engine.dispose()
 
 
+def test_a_role_without_rights_on_the_fence_is_told_the_grant(holder, postgres):
+    # This built-in role has no rights on any table of Tenure.
+    connection = psycopg.connect(postgres.url, options="-c role=pg_monitor")
+    grant = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence"
+    with connection, pytest.raises(tenure.PermissionDenied, match=grant):
+        never(holder(1), connection)
+
+
 def test_psycopg_refuses_a_connection_that_has_read(holder, connection):
     connection.execute("SELECT 1")
     with pytest.raises(RuntimeError, match="autocommit=True"):

@@ -71,6 +71,7 @@ js_enum! {
         Misuse { message: String },
         NotCommitted { message: String },
         NotInitialised { message: String },
+        Permission { message: String },
         ClientError,
     }
 }
@@ -186,6 +187,7 @@ fn failure(error: Error) -> FencedOutcome {
         Error::Blocked { claim, .. } => FencedOutcome::Timeout { claim: claim as u32, message },
         Error::Aborted | Error::Ended => FencedOutcome::NotCommitted { message },
         Error::NotInitialised => FencedOutcome::NotInitialised { message },
+        Error::Permission => FencedOutcome::Permission { message },
         Error::Client => FencedOutcome::ClientError,
         Error::Nested
         | Error::AlreadyOpen

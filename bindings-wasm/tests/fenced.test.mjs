@@ -184,6 +184,15 @@ test("bad arguments name their cause", limit, async (t) => {
   await assert.rejects(lease.fenced(bare, never), { kind: "not_initialised", code: "42P01", message: /store init/ });
 });
 
+test("a role without rights on the fence is told the GRANT", limit, async (t) => {
+  const lease = await (await counter(t)).holder(1);
+  // This built-in role has no rights on any table of Tenure.
+  const denied = poolOf(`${url}?options=-c%20role%3Dpg_monitor`);
+  t.after(() => denied.end());
+  const message = /GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence/;
+  await assert.rejects(lease.fenced(denied, never), { kind: "permission", code: "42501", message });
+});
+
 test("a client of another database, or Neon's HTTP function, is told what to pass", limit, async (t) => {
   const lease = await (await counter(t)).holder(1);
   const refused = (db, message) => assert.rejects(lease.fenced(db, never), { name: "TypeError", message });

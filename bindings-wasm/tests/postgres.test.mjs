@@ -9,6 +9,7 @@ import { LockManager, PostgresFence, postgres } from "tenure";
 import { Election } from "tenure/election";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
+import { site } from "./behaviour/take-over.mjs";
 import { freePort, startPostgres } from "./servers.mjs";
 
 const limit = { timeout: 60_000 };
@@ -97,18 +98,34 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.equal((await refusal(standby)).kind, "unsafe_settings");
   });
 
-  test("init keeps Supabase's visitors out, and the check warns of its other role", limit, async (t) => {
+  test("init keeps Supabase's roles out, but leaves a deliberate grant, of which the check warns", limit, async (t) => {
     const [client, warnings] = [await connect(t), []];
     await client.query(`CREATE ROLE anon; CREATE ROLE authenticated; CREATE SCHEMA hosted; SET search_path = hosted;
       GRANT USAGE ON SCHEMA hosted TO anon, authenticated;
       ALTER DEFAULT PRIVILEGES IN SCHEMA hosted GRANT ALL ON TABLES TO anon, authenticated`);
     const store = postgres(client, { onWarning: (text) => warnings.push(text) });
     await store.init();
+    await client.query(`GRANT ALL ON tenure_v1_lease TO authenticated;
+      GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO authenticated`);
+    await store.init();
     await new LockManager(store).request("hosted", () => {});
 
     const aboutRoles = warnings.filter((text) => text.startsWith("the role"));
     assert.equal(aboutRoles.length, 1, `${warnings}`);
-    assert.match(aboutRoles[0], /: REVOKE ALL ON hosted\.tenure_v1_fence, .* FROM authenticated;$/);
+    assert.match(aboutRoles[0], /: REVOKE ALL ON hosted\.tenure_v1_fence FROM authenticated;$/);
+  });
+
+  test("a forced take-over's token is the server's time, and its repeat gets the same", limit, async (t) => {
+    const client = await connect(t);
+    const store = postgres(client, quiet);
+    await store.init();
+    const app = site(store, "taken over");
+    const seen = await app.edit("Alice");
+
+    const { rows } = await client.query("SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS now");
+    const { token } = await app.takeOver("Bob", seen);
+    assert.ok(BigInt(token) >= BigInt(rows[0].now), `${token} is before ${rows[0].now}`);
+    assert.equal((await app.takeOver("Bob", seen)).token, token);
   });
 
   test("no request joins the application's transaction", limit, async (t) => {

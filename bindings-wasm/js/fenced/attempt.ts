@@ -189,9 +189,10 @@ export class Attempt {
       case "notCommitted":
         throw new Error(this.#about(outcome.message), cause);
       case "notInitialised":
+      case "permission":
         throw new StoreError({ kind: "refused", permanent: true }, this.#about(outcome.message), {
           ...cause,
-          kind: "not_initialised",
+          kind: outcome.kind === "permission" ? "permission" : "not_initialised",
           code: sqlStateOf(cause?.cause),
         });
       case "clientError":

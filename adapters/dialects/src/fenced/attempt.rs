@@ -369,6 +369,7 @@ impl Attempt {
             Cause::Contention => self.blocked(index, Obstacle::Row),
             Cause::InTransaction | Cause::Aborted => Setback::Fail(Error::AlreadyOpen),
             Cause::NoTable => Setback::Fail(Error::NotInitialised),
+            Cause::Denied => Setback::Fail(Error::Permission),
             Cause::NoSavepoint | Cause::Disconnected | Cause::Other => Setback::Fail(Error::Client),
         }
     }

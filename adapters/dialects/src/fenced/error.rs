@@ -46,6 +46,8 @@ pub enum Error {
     Ended,
     /// The database has no table for fences.
     NotInitialised,
+    /// PostgreSQL denies the role a right that the fence needs.
+    Permission,
     /// A row does not have the expected form.
     Garbled,
     /// A statement failed for another reason, which the client's own error gives.
@@ -114,6 +116,10 @@ impl fmt::Display for Error {
                 "the database that has the data lacks Tenure's table for fences: create it with \
                  `tenure store init URL` or a migration, or check the search path"
             }
+            Self::Permission => {
+                "this role lacks a privilege that the fence needs: run `GRANT SELECT, INSERT, UPDATE \
+                 ON tenure_v1_fence TO ROLE`, and check that it may read pg_locks and take advisory locks"
+            }
             Self::Garbled => "the result of the fence's statement has an unexpected form",
             Self::Client => "a statement of the fence failed",
         })
@@ -173,6 +179,7 @@ pub(super) enum Cause {
     Aborted,
     NoSavepoint,
     NoTable,
+    Denied,
     /// The session has ended, or its state is unknown.
     Disconnected,
     Other,
@@ -193,6 +200,7 @@ fn postgres_cause(state: &str) -> Cause {
         "25001" => Cause::InTransaction,
         "25P02" => Cause::Aborted,
         "42P01" => Cause::NoTable,
+        "42501" => Cause::Denied,
         "" | "40003" => Cause::Disconnected,
         _ if state.starts_with("08") || state.starts_with("57P") => Cause::Disconnected,
         _ => Cause::Other,

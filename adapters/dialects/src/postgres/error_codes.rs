@@ -33,7 +33,7 @@ const RULES: &[Rule] = &[
     rule("28P01", Meaning::Never, "the server does not accept this user and password: check both, and write % as %25 in a URL"),
     rule("28", Meaning::Never, "the server does not accept this login: check the user name and pg_hba.conf"),
     rule("3D000", Meaning::Never, "the database does not exist: correct its name, or create it"),
-    rule("42501", Meaning::Never, "this user lacks a privilege: it needs SELECT, INSERT and UPDATE on the tables tenure_v1_lease, tenure_v1_reserve, tenure_v1_intact, tenure_v1_fence and tenure_v1_leader, SELECT and UPDATE on the sequence tenure_v1_token, and USAGE on their schema; pruning also needs DELETE on tenure_v1_lease and tenure_v1_leader, and recording holders needs all four on tenure_v1_holder"),
+    rule("42501", Meaning::Never, "this user lacks a privilege: it needs SELECT, INSERT and UPDATE on the tables tenure_v1_lease, tenure_v1_reserve, tenure_v1_intact, tenure_v1_fence and tenure_v1_leader, SELECT and UPDATE on the sequence tenure_v1_token, and USAGE on their schema; pruning also needs DELETE on tenure_v1_lease and tenure_v1_leader, and recording holders needs all four on tenure_v1_holder; for fences alone, GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence is enough"),
     rule("42P01", Meaning::Never, "Tenure's tables were not found: create them once with `tenure store init URL`, or check the search path and the USAGE privilege on their schema"),
     rule("3F000", Meaning::Never, "the search path has no schema to create the tables in: create the schema, or grant USAGE on it"),
     rule("42883", Meaning::Never, "a function is missing: run `tenure store init URL`; PostgreSQL 12 or later is required"),

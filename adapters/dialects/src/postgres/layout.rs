@@ -4,8 +4,9 @@ use crate::compact::compact;
 /// query, so that it runs in one transaction.
 ///
 /// It adds any columns that the tables of an earlier release lack. It omits the sequence
-/// `tenure_v1_token` if the one in another schema is in use. If Supabase's role `anon` exists, that
-/// role gets no privileges on the new tables and sequence, unless it owns them.
+/// `tenure_v1_token` if the one in another schema is in use. Supabase's roles `anon` and
+/// `authenticated` get no privileges on the new tables and sequence, unless they own them.
+/// `authenticated` also loses Supabase's default grant on existing ones.
 pub const SCHEMA: &str = compact!(concat!(
     include_str!("schema.sql"),
     "\n",

@@ -6,7 +6,7 @@
 -- "tenure_v1".
 SELECT pg_advisory_xact_lock(-2792908902885590554);
 
--- Notes what exists already, so that its grants stay as they are.
+-- Notes what exists already, so that deliberate grants on it stay as they are.
 DO $$
 BEGIN
     PERFORM set_config('tenure.existing', ARRAY(
@@ -122,19 +122,24 @@ CREATE TABLE IF NOT EXISTS tenure_v1_holder (
     PRIMARY KEY (key, kind, token)
 );
 
--- Supabase grants every new table and sequence to the role anon, as which its HTTP API serves visitors.
--- This must follow the last CREATE TABLE.
+-- Supabase grants all rights on every new table and sequence to the roles as which its HTTP API serves visitors
+-- (anon) and signed-in users (authenticated). This must follow the last CREATE TABLE.
 DO $$
 DECLARE
     existing CONSTANT oid[] := nullif(current_setting('tenure.existing', true), '');
-    created regclass;
+    relation regclass;
+    api_role name;
 BEGIN
-    FOR created IN
-        SELECT pg_class.oid FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace
+    FOR relation, api_role IN
+        SELECT own.oid, rolname FROM pg_roles AS api, pg_class AS own JOIN pg_namespace ON pg_namespace.oid = relnamespace
         WHERE nspname = current_schema() AND left(relname, 10) = 'tenure_v1_' AND relkind IN ('r', 'S')
-            AND pg_class.oid <> ALL (existing) AND relowner <> to_regrole('anon')
+            AND rolname IN ('anon', 'authenticated') AND relowner <> api.oid
+            -- Earlier releases left that grant to authenticated. It includes a right that no client needs,
+            -- which tells it from a deliberate grant.
+            AND (own.oid <> ALL (existing) OR rolname = 'authenticated' AND EXISTS (
+                SELECT FROM aclexplode(relacl) WHERE grantee = api.oid AND privilege_type IN ('TRUNCATE', 'USAGE')))
     LOOP
-        EXECUTE 'REVOKE ALL ON ' || created || ' FROM anon';
+        EXECUTE 'REVOKE ALL ON ' || relation || ' FROM ' || api_role;
     END LOOP;
     PERFORM set_config('tenure.existing', '', false);
 END
@@ -148,6 +153,10 @@ DECLARE
     written CONSTANT bytea := convert_to(resource, 'UTF8');
     highest bigint;
 BEGIN
+    IF NOT has_any_column_privilege('tenure_v1_fence', 'UPDATE') THEN
+        RAISE 'permission denied: run GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO %', quote_ident(current_user)
+            USING ERRCODE = 'insufficient_privilege';
+    END IF;
     INSERT INTO tenure_v1_fence AS fence (key, name, token)
     VALUES (sha256(written), encode(written, 'escape'), tenure_admit.token)
     ON CONFLICT (key) DO UPDATE SET token = excluded.token WHERE fence.token <= excluded.token

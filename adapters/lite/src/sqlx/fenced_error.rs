@@ -19,6 +19,8 @@ pub enum FencedError {
     Timeout(String),
     /// The database has no table for fences: run `tenure store init` on it.
     NotInitialised,
+    /// The role may not use the fence, so the block did not run. The message names the `GRANT`.
+    Permission(sqlx::Error),
     /// The transaction cannot be fenced, so the block did not run. The text says why.
     Refused(String),
     /// The block returned `Ok`, but its transaction had failed or ended. The text says which.
@@ -39,6 +41,7 @@ impl FencedError {
             dialect::Error::Stale { stale, .. } => Self::Stale(stale),
             dialect::Error::Blocked { .. } => Self::Timeout(text),
             dialect::Error::NotInitialised => Self::NotInitialised,
+            dialect::Error::Permission => cause.map_or(Self::Refused(text), Self::Permission),
             dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
             dialect::Error::Client => cause.map_or(Self::Refused(text), Self::Database),
             dialect::Error::Nested
@@ -62,6 +65,7 @@ impl fmt::Display for FencedError {
             Self::Lost => f.write_str("the lease has ended, so the block did not run"),
             Self::Stale(stale) => FenceError::Stale(*stale).fmt(f),
             Self::NotInitialised => dialect::Error::NotInitialised.fmt(f),
+            Self::Permission(_) => dialect::Error::Permission.fmt(f),
             Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
                 f.write_str(text)
             }
@@ -74,7 +78,7 @@ impl fmt::Display for FencedError {
 
 impl error::Error for FencedError {
     fn source(&self) -> Option<&(dyn error::Error + 'static)> {
-        if let Self::Database(error) | Self::CommitUnknown(error) = self {
+        if let Self::Permission(error) | Self::Database(error) | Self::CommitUnknown(error) = self {
             Some(error)
         } else {
             None

@@ -18,6 +18,8 @@ pub enum FencedError {
     Timeout(String),
     /// The database has no table for fences: run `tenure store init` on it.
     NotInitialised,
+    /// The role may not use the fence, so the block did not run. The message names the `GRANT`.
+    Permission(tokio_postgres::Error),
     /// The call cannot fence this lease on this client, so the block did not run. The text says why.
     Refused(String),
     /// The block returned `Ok`, but its transaction had failed or ended. The text says which.
@@ -46,6 +48,7 @@ impl FencedError {
             Self::Lost(_) | Self::TimeLimit => ErrorKind::LeaseLost,
             Self::Stale(_) => ErrorKind::StaleToken,
             Self::NotInitialised => ErrorKind::NotInitialised,
+            Self::Permission(_) => ErrorKind::Permission,
             Self::Refused(_) => ErrorKind::InvalidArgument,
             Self::Timeout(_)
             | Self::NotCommitted(_)
@@ -65,6 +68,9 @@ impl FencedError {
             dialect::Error::Stale { stale, .. } => Self::Stale(stale),
             dialect::Error::Blocked { .. } => Self::Timeout(text),
             dialect::Error::NotInitialised => Self::NotInitialised,
+            dialect::Error::Permission => {
+                client_error.map_or(Self::Refused(text), Self::Permission)
+            }
             dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
             dialect::Error::Client => client_error.map_or(Self::Refused(text), Self::Database),
             dialect::Error::Nested
@@ -96,6 +102,7 @@ impl fmt::Display for FencedError {
             }
             Self::Stale(stale) => FenceError::Stale(*stale).fmt(f),
             Self::NotInitialised => dialect::Error::NotInitialised.fmt(f),
+            Self::Permission(_) => dialect::Error::Permission.fmt(f),
             Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
                 f.write_str(text)
             }
@@ -113,7 +120,9 @@ impl fmt::Display for FencedError {
 impl Error for FencedError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
         match self {
-            Self::Database(error) | Self::CommitUnknown(error) => Some(error),
+            Self::Permission(error) | Self::Database(error) | Self::CommitUnknown(error) => {
+                Some(error)
+            }
             Self::Acquire { error, .. } => error.source(),
             Self::Lost(_)
             | Self::Stale(_)

@@ -505,6 +505,20 @@ async fn each_database_gets_its_own_install_and_needs_the_table() {
 }
 
 #[tokio::test]
+async fn a_role_without_rights_on_the_fence_is_told_the_grant_that_it_needs() {
+    const GRANT: &str = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO ROLE";
+    let (database, _) = orders().await;
+    let lease = Lease::new(34);
+    let mut denied = database::client(&database.url_of_role("denied", "").await).await;
+    let error = lease.fenced().run(&mut denied, never).await.unwrap_err();
+    assert!(matches!(error, FencedError::Permission(_)), "{error:?}");
+    assert!(error.to_string().contains(GRANT), "{error}");
+
+    let mut allowed = database::client(&database.url_of_role("allowed", GRANT).await).await;
+    lease.fenced().run(&mut allowed, async |_| Ok::<_, FencedError>(())).await.unwrap();
+}
+
+#[tokio::test]
 async fn calls_work_behind_pgbouncer() {
     let (database, _) = orders().await;
     let settings = [("pool_mode", "transaction"), ("default_pool_size", "2")];

@@ -16,7 +16,9 @@ use crate::{
     boundary::TENURE_CLIENT_FOREVER,
     error::{Error, Result, c_string},
     lease::tenure_client_lease,
-    status::tenure_client_status::{TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_STALE_TOKEN},
+    status::tenure_client_status::{
+        TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION, TENURE_CLIENT_STALE_TOKEN,
+    },
 };
 
 /// The owned form of [`tenure_client_fenced_action`].
@@ -68,6 +70,9 @@ pub(super) fn outcome_of(failure: Failure, lock: &LockName) -> Outcome {
         }
         Failure::NotInitialised => {
             return Err(Error::new(TENURE_CLIENT_NOT_INITIALISED, about(lock, failure)));
+        }
+        Failure::Permission => {
+            return Err(Error::new(TENURE_CLIENT_PERMISSION, about(lock, failure)));
         }
         Failure::Client => {
             let message = "the fenced transaction failed, and did not commit";

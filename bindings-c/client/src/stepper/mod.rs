@@ -53,9 +53,9 @@ pub unsafe extern "C" fn tenure_client_fenced_new(
 /// Takes the answer to the last action, and writes the next one.
 ///
 /// Any status but TENURE_CLIENT_OK is an outcome too, at which nothing was committed and no transaction
-/// is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_CANCELLED,
-/// TENURE_CLIENT_LEASE_LOST (before the block, or at its time limit), or TENURE_CLIENT_INVALID_HANDLE
-/// for a lease that was released.
+/// is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
+/// TENURE_CLIENT_CANCELLED, TENURE_CLIENT_LEASE_LOST (before the block, or at its time limit), or
+/// TENURE_CLIENT_INVALID_HANDLE for a lease that was released.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_fenced_step(
     fenced: tenure_client_fenced,

@@ -11,7 +11,7 @@ from typing import NamedTuple, Optional
 
 from .. import _native
 from .._arguments import decode
-from .._errors import FenceTimeout, NotInitialised, StaleToken
+from .._errors import FenceTimeout, NotInitialised, PermissionDenied, StaleToken
 from .._waiting import wait, wait_async
 from .commit import Commit
 from .database import Database, is_autocommit
@@ -23,6 +23,7 @@ _FAILURES: dict[str, type[Exception]] = {
     "stale": StaleToken,
     "timeout": FenceTimeout,
     "not_initialised": NotInitialised,
+    "permission": PermissionDenied,
 }
 
 # SQLite's `BEGIN IMMEDIATE` waits by the application's timeout, which may be 0.

@@ -16,7 +16,7 @@ fn start() -> Server {
     let server = postgres::start(&[]).unwrap();
     psql(
         &server,
-        "CREATE ROLE anon LOGIN; CREATE ROLE authenticated;
+        "CREATE ROLE anon LOGIN; CREATE ROLE authenticated LOGIN;
         ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO anon, authenticated;
         ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON SEQUENCES TO anon, authenticated",
     );
@@ -54,22 +54,64 @@ fn statement(warning: &str) -> &str {
 }
 
 #[test]
-fn new_tables_are_closed_to_visitors_and_the_printed_statement_closes_them_to_users() {
+fn new_tables_are_closed_to_visitors_and_users() {
     let server = start();
     let url = url("postgres", &[server.port()]);
-    assert_eq!(init(&url, "anon"), [""; 0]);
-    assert_eq!(writable_by(&server, "anon"), "");
-    assert_eq!(writable_by(&server, "authenticated"), EVERYTHING);
-    psql(&server, "SET ROLE authenticated; SELECT tenure_admit('orders', 7)");
-
-    let [warning] = &init(&url, "authenticated")[..] else { panic!("expected one warning") };
-    psql(&server, &format!("SET search_path = ''; {}", statement(warning)));
-    assert_eq!(writable_by(&server, "authenticated"), "");
-    assert_eq!(init(&url, "authenticated"), [""; 0]);
+    for role in ["anon", "authenticated"] {
+        assert_eq!(init(&url, role), [""; 0]);
+        assert_eq!(writable_by(&server, role), "");
+    }
 }
 
 #[test]
-fn the_printed_schema_changes_no_existing_grant() {
+fn init_takes_away_the_default_grant_that_an_earlier_release_left_to_users() {
+    let server = start();
+    let url = url("postgres", &[server.port()]);
+    init(&url, "authenticated");
+    psql(
+        &server,
+        "CREATE TABLE orders ();
+        GRANT ALL ON ALL TABLES IN SCHEMA public TO authenticated;
+        GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO authenticated",
+    );
+
+    assert_eq!(init(&url, "authenticated"), [""; 0]);
+    assert_eq!(writable_by(&server, "authenticated"), "orders");
+    let reads = "SELECT has_table_privilege('authenticated', 'tenure_v1_holder', 'SELECT')";
+    assert_eq!(psql(&server, reads), "f");
+}
+
+#[test]
+fn a_users_error_names_the_grant_for_fenced_writes_which_survives_init() {
+    const GRANT: &str = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO authenticated";
+    let server = start();
+    let url = url("postgres", &[server.port()]);
+    init(&url, "authenticated");
+    psql(
+        &server,
+        "CREATE FUNCTION denial(call text) RETURNS text LANGUAGE plpgsql SET ROLE authenticated AS $$
+        BEGIN EXECUTE 'SELECT ' || call; RETURN 'none';
+        EXCEPTION WHEN insufficient_privilege THEN RETURN SQLERRM; END $$",
+    );
+    let denials = || {
+        ["install", "admit", "install_read", "admit_read"]
+            .map(|call| psql(&server, &format!("SELECT denial('tenure_{call}(''orders'', 7)')")))
+    };
+    for denial in denials() {
+        assert!(denial.contains(GRANT), "{denial}");
+    }
+
+    psql(&server, GRANT);
+    let [warning] = &init(&url, "authenticated")[..] else { panic!("expected one warning") };
+    assert_eq!(denials(), ["none"; 4]);
+    assert_eq!(writable_by(&server, "authenticated"), "fence");
+
+    psql(&server, &format!("SET search_path = ''; {}", statement(warning)));
+    assert_eq!(writable_by(&server, "authenticated"), "");
+}
+
+#[test]
+fn the_printed_schema_changes_no_existing_grant_of_visitors() {
     let server = start();
     let schema = succeed(&mut Home::new().tenure(["store", "schema", "postgres"]));
     psql(&server, "CREATE TABLE orders ()");
@@ -104,10 +146,12 @@ fn every_way_to_change_something_gets_a_warning_and_a_statement_that_ends_it() {
 
 #[test]
 fn an_owner_keeps_its_rights() {
-    let server = start();
-    psql(&server, "GRANT ALL ON SCHEMA public TO anon");
-    let url = format!("postgres://anon@127.0.0.1:{}/postgres", server.port());
-    let [warning] = &init(&url, "anon")[..] else { panic!("expected one warning") };
-    assert!(!warning.contains("REVOKE"), "{warning}");
-    assert_eq!(writable_by(&server, "anon"), EVERYTHING);
+    for role in ["anon", "authenticated"] {
+        let server = start();
+        psql(&server, &format!("GRANT ALL ON SCHEMA public TO {role}"));
+        let url = format!("postgres://{role}@127.0.0.1:{}/postgres", server.port());
+        let [warning] = &init(&url, role)[..] else { panic!("expected one warning") };
+        assert!(!warning.contains("REVOKE"), "{warning}");
+        assert_eq!(writable_by(&server, role), EVERYTHING);
+    }
 }
