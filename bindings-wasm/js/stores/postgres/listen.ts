@@ -4,20 +4,8 @@ import { KEEPALIVE } from "../timeouts.js";
 import type { Listener, Subscribe } from "../waiters.js";
 import type { Database, PostgresClient } from "./database.js";
 import { Marks } from "./marks.js";
-import { BACKEND, type Ends, PoolerCheck } from "./poolers.js";
-
-interface PgClient extends PostgresClient {
-  processID?: number | null;
-  port?: number;
-  /** Whether every query has been answered. */
-  readyForQuery?: boolean;
-  on(event: string, listener: (value: any) => void): unknown;
-  off(event: string, listener: (value: any) => void): unknown;
-  connect(): Promise<unknown>;
-  end(): Promise<unknown>;
-  unref?(): void;
-  connection?: { stream?: Ends & { destroy?(): void; setKeepAlive?(enable: boolean, idle: number): void } };
-}
+import { type PgClient, connectUntil, refusePooler, refusePoolerOfOwn } from "./own-client.js";
+import { PoolerCheck } from "./poolers.js";
 
 interface PgPool {
   Client?: new (options: object) => PgClient;
@@ -40,9 +28,9 @@ export function subscriber(client: PostgresClient, database: Database): Subscrib
   const { Client, options } = client as unknown as PgPool;
   // A connection that is borrowed from the pool could starve it, and would block `pool.end()`.
   if (database.isPool && Client) {
-    const poolers = new PoolerCheck(true);
+    const poolers = new PoolerCheck();
     const marks = new Marks();
-    return { marks, subscribe: (listener) => onOwnConnection(new Client(options), poolers, marks, listener) };
+    return { marks, subscribe: (listener) => onOwnConnection(() => new Client(options), poolers, marks, listener) };
   }
   if (!("processID" in client)) return undefined;
 
@@ -53,21 +41,16 @@ export function subscriber(client: PostgresClient, database: Database): Subscrib
 }
 
 async function onOwnConnection(
-  client: PgClient,
+  create: () => PgClient,
   poolers: PoolerCheck,
   marks: Marks,
   listener: Listener,
 ): Promise<void> {
+  const client = create();
   client.on("error", listener.ended);
-  listener.signal.addEventListener("abort", () => {
-    client.end().catch(() => {});
-    // A silent server would never close its side.
-    client.connection?.stream?.destroy?.();
-  });
-  await client.connect();
-  client.unref?.();
+  await connectUntil(client, listener.signal);
   client.connection?.stream?.setKeepAlive?.(true, KEEPALIVE);
-  await refusePooler(client, poolers, (text) => client.query(text));
+  await refusePoolerOfOwn(client, poolers, create, listener.signal);
   await listen(client, listener, (text) => client.query(text));
 
   const query = async (text: string) => {
@@ -87,8 +70,8 @@ class SharedConnection implements Subscriber {
   readonly marks = new Marks();
   readonly #client: PgClient;
   readonly #database: Database;
-  /** It may not ask for Pgpool-II, because that error could abort a transaction that the application has just begun. */
-  readonly #poolers = new PoolerCheck(false);
+  /** It gets no probe, because an error could abort a transaction that the application has just begun. */
+  readonly #poolers = new PoolerCheck();
   #subscriptions = 0;
   #mayBeListening = false;
   #isUnlistenDue = false;
@@ -146,13 +129,6 @@ class SharedConnection implements Subscriber {
       sendIfIdle();
     });
   }
-}
-
-async function refusePooler(client: PgClient, poolers: PoolerCheck, query: PostgresClient["query"]): Promise<void> {
-  const [backend] = (await query(BACKEND)).rows;
-  const { localPort, remoteAddress } = client.connection?.stream ?? {};
-  const ends = { localPort, remoteAddress, remotePort: client.port };
-  await poolers.refuse(Object.values(backend), client.processID, ends, query);
 }
 
 async function listen(client: PgClient, listener: Listener, query: PostgresClient["query"]): Promise<void> {

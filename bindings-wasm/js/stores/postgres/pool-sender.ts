@@ -4,7 +4,7 @@ import { duringFirstConnect } from "../../runtime/first-connect.js";
 import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
 import { hasTimedOut } from "../timeouts.js";
-import { isCancellable } from "./cancel.js";
+import { Canceller } from "./cancel.js";
 import { type PgPool, type Pooled, checkOut, isQueryTimeout, pingIdle, queryAndRelease } from "./pool.js";
 import { isServerError } from "./server-errors.js";
 import type { TableGate } from "./table-gate.js";
@@ -21,9 +21,8 @@ export class PoolSender {
   readonly #pool: PgPool;
   readonly #tables: TableGate;
   readonly #notConnected: (error: unknown) => StoreError;
+  readonly #canceller: Canceller;
   #hasConnected = false;
-  /** One connection that shows a pooler rules cancels out, since its others may only look like backends. */
-  #mayCancel = true;
   #inFlight = 0;
   /** The requests that have a connection, and wait for a statement to end. */
   readonly #waiters = new Set<() => void>();
@@ -33,6 +32,7 @@ export class PoolSender {
     this.#pool = pool;
     this.#tables = tables;
     this.#notConnected = notConnected;
+    this.#canceller = new Canceller(pool);
   }
 
   async send(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
@@ -64,14 +64,14 @@ export class PoolSender {
       throw error instanceof StoreError || isServerError(error) ? error : this.#notConnected(error);
     });
     this.#hasConnected = true;
-    this.#mayCancel &&= isCancellable(client);
+    this.#canceller.note(client);
     return client;
   }
 
   /** A statement that cannot be cancelled keeps its backend while its table is locked, and the probe needs one too. */
   #isFull(): boolean {
     const limit = Math.max((this.#pool.options?.max ?? Infinity) - 1, MIN_IN_FLIGHT);
-    return this.#inFlight >= limit && !this.#mayCancel;
+    return this.#inFlight >= limit && !this.#canceller.mayCancel;
   }
 
   /** Keeps `client`, or the request would have to queue behind the application's queries again. */
@@ -114,7 +114,7 @@ export class PoolSender {
 
   async #query(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
     try {
-      return await queryAndRelease(client, text, values, timeout, this.#mayCancel ? this.#pool : undefined);
+      return await queryAndRelease(client, text, values, timeout, this.#canceller);
     } catch (error) {
       if (hasTimedOut(timeout.signal) || isQueryTimeout(error)) pingIdle(this.#pool);
       throw error;

@@ -2,7 +2,7 @@
 // statement that waits for a place would run after its caller has given up.
 import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
-import { type Cancellable, type ClientFactory, cancelStatement } from "./cancel.js";
+import { type Cancellable, type Canceller, type ClientFactory } from "./cancel.js";
 import { isLockTimeout } from "./server-errors.js";
 
 /** @internal */
@@ -53,7 +53,7 @@ export function isQueryTimeout(error: unknown): boolean {
 
 /**
  * Sends a statement and returns the connection. As in `pool.query`, a failure removes it from the pool. A lock timeout
- * does not, or each retry would open a connection. If the statement times out, a client of `canceller` cancels it.
+ * does not, or each retry would open a connection. If the statement times out, `canceller` cancels it.
  * @internal
  */
 export async function queryAndRelease(
@@ -61,7 +61,7 @@ export async function queryAndRelease(
   text: string,
   values: unknown[],
   timeout: Timeout,
-  canceller: ClientFactory = {},
+  canceller?: Canceller,
 ): Promise<Rows> {
   const sent = performance.now();
   let isAbandoned = false;
@@ -86,7 +86,7 @@ export async function queryAndRelease(
     return result;
   } catch (error) {
     if (isAbandoned || isQueryTimeout(error)) {
-      void cancelStatement(canceller, client, performance.now() - sent).then(() => {
+      void Promise.resolve(canceller?.cancel(client, performance.now() - sent)).then(() => {
         release(error);
         // With `pipeline: true`, the client would wait for the reply before it closes.
         client.connection?.stream?.destroy?.();

@@ -1,47 +1,97 @@
-// Finds the poolers behind which a store must not listen. One that shares sessions would pass the listening one on to
-// other clients, and a process of Pgpool-II hangs if a notification arrives during an extended query.
+// Finds the poolers behind which a store must neither listen nor cancel. One that shares sessions would pass the
+// listening one on to other clients, and a process of Pgpool-II hangs if a notification arrives during an extended query.
 import { permanent } from "../failures.js";
 
 /** The client's side of a connection, as far as its library shows it. @internal */
 export interface Ends {
+  isUnixSocket?: boolean | undefined;
   localPort?: number | undefined;
   remoteAddress?: string | undefined;
   remotePort?: number | undefined;
+}
+
+/** What a check may do on a connection. @internal */
+export interface Probe {
+  query(text: string): PromiseLike<unknown>;
+  /** Listens on `channel`, and resolves to a function that stops that. */
+  listen(channel: string, heard: (payload: string) => void): PromiseLike<() => PromiseLike<unknown>>;
+  /** Sends a query on another connection than the one that listens. */
+  queryBeside(text: string): PromiseLike<unknown>;
 }
 
 /** The backend's side. The locking clause keeps it on the primary, as in the dialect's statements. @internal */
 export const BACKEND =
   "SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port', true) FOR SHARE";
 
+/** How long the probe's notification may take, in ms. */
+const NOTIFICATION_TIMEOUT = 2_000;
+
 /** The check of one store. @internal */
 export class PoolerCheck {
   /** Remembered, because PostgreSQL logs the question as an error. */
   #isPgpool: boolean | undefined;
+  #hasHeardWhileIdle = false;
 
-  /** Unless it `mayAsk`, every proxy counts as Pgpool-II. */
-  constructor(mayAsk: boolean) {
-    if (!mayAsk) this.#isPgpool = true;
-  }
-
-  /** Throws if there is a pooler. `row` is the reply to `BACKEND`, and `announced` the process ID from the login. */
-  async refuse(
-    row: unknown[],
-    announced: unknown,
-    ends: Ends,
-    query: (text: string) => PromiseLike<unknown>,
-  ): Promise<void> {
-    const [pid, clientPort, address, port] = row;
-    // Pgpool-II often announces the backend's own ID. Unlike address translation, it changes both ends of the socket.
-    const isSameServer = Number(port) === ends.remotePort && address === (ends.remoteAddress ?? address);
+  /**
+   * Throws if there is a pooler. `row` is the reply to `BACKEND`, and `announced` the process ID from the login. Without
+   * a `probe`, every proxy counts as a pooler.
+   */
+  async refuse(row: unknown[], announced: unknown, ends: Ends, probe?: Probe): Promise<void> {
+    const [pid, , , port] = row;
+    // The backend's own ID proves nothing: Pgpool-II often announces it, and the counter of Supavisor or PgDog can equal it.
     if (Number(pid) === announced) {
-      if (isSameServer || Number(clientPort) === ends.localPort) return;
-      this.#isPgpool ??= await query("SHOW pool_version").then(
-        () => true,
-        (error: { severity?: string; code?: string }) =>
-          error.severity && !/^(08|53|57)/.test(`${error.code}`) ? false : Promise.reject(error),
-      );
-      if (!this.#isPgpool) return;
+      if (isSameSocket(row, ends)) return;
+
+      const isSamePort = Number(port) === ends.remotePort;
+      const showsProxy = ends.remoteAddress !== undefined || !isSamePort;
+      if (probe && showsProxy) this.#isPgpool ??= await isPgpool(probe);
+      if (probe && !this.#isPgpool) {
+        this.#hasHeardWhileIdle ||= await hearsWhileIdle(probe, announced);
+        if (this.#hasHeardWhileIdle) return;
+      }
     }
     throw permanent("other", "a pooler or a proxy is in front of PostgreSQL");
+  }
+}
+
+/** A proxy changes both ends of the socket, unlike address translation. */
+function isSameSocket([, clientPort, address, port]: unknown[], ends: Ends): boolean {
+  if (Number(clientPort) === ends.localPort) return true;
+  if (Number(port) !== ends.remotePort) return false;
+  if (ends.isUnixSocket) return address === null;
+
+  // Each machine has the loopback address, so a tunnel may have it at both of its ends.
+  return address === ends.remoteAddress && !/^(127\.|::1$)/.test(`${address}`);
+}
+
+async function isPgpool(probe: Probe): Promise<boolean> {
+  try {
+    await probe.query("SHOW pool_version");
+    return true;
+  } catch (error) {
+    const { severity, code } = error as { severity?: string; code?: string };
+    const isRefusal = severity && !/^(08|53|57)/.test(`${code}`);
+    if (isRefusal) return false;
+    throw error;
+  }
+}
+
+/** A pooler that shares backends detaches an idle client, and so cannot deliver a notification to it. */
+async function hearsWhileIdle(probe: Probe, pid: number): Promise<boolean> {
+  // Named after the backend, so that a shared one is left with at most one such channel.
+  const channel = `tenure_v1_probe_${pid}`;
+  const payload = `${Math.random()}`;
+  let settle!: (hasHeard: boolean) => void;
+  const outcome = new Promise<boolean>((resolve) => (settle = resolve));
+  const unlisten = await probe.listen(channel, (heard) => {
+    if (heard === payload) settle(true);
+  });
+
+  try {
+    await probe.queryBeside(`SELECT pg_notify('${channel}', '${payload}') FOR SHARE`);
+    setTimeout(settle, NOTIFICATION_TIMEOUT, false).unref?.();
+    return await outcome;
+  } finally {
+    await unlisten();
   }
 }

@@ -3,7 +3,7 @@ import { whenAborted } from "../../base/abort.js";
 import { wasm } from "../../wasm/module.js";
 import { permanent } from "../failures.js";
 import type { Subscribe } from "../waiters.js";
-import { BACKEND, PoolerCheck } from "./poolers.js";
+import { BACKEND, PoolerCheck, type Probe } from "./poolers.js";
 
 /** The `sql` function of the package `postgres`. For a fence, it can also be that of `sql.begin`. */
 export interface PostgresJs {
@@ -57,11 +57,16 @@ export function asPg(client: PostgresJs) {
 export function postgresJsSubscriber(client: PostgresJs): Subscribe | undefined {
   const sql = client as Sql;
   if (!sql.listen) return undefined;
-  const poolers = new PoolerCheck(true);
+  const poolers = new PoolerCheck();
+  const probe: Probe = {
+    query: (text) => sql.unsafe(text),
+    listen: async (channel, heard) => (await sql.listen!(channel, heard)).unlisten,
+    queryBeside: (text) => sql.unsafe(text),
+  };
   return async ({ message, signal }) => {
     const backend = await sql.unsafe(BACKEND).raw();
     const row = backend[0]!.map((cell) => cell && parse(cell, 0));
-    await poolers.refuse(row, backend.state.pid, { remotePort: sql.options?.port?.[0] }, (text) => sql.unsafe(text));
+    await poolers.refuse(row, backend.state.pid, { remotePort: sql.options?.port?.[0] }, probe);
     signal.throwIfAborted();
     const { unlisten } = await sql.listen!(wasm().postgres_channel(), message);
     whenAborted(signal, () => unlisten().catch(() => {}));
