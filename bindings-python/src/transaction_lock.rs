@@ -70,7 +70,7 @@ impl TransactionLock {
             Step::Send(round) => Ok(texts(round)),
             Step::Held => Ok(Vec::new()),
             Step::Busy => Err(Error::new(ErrorKind::Busy, format!("{label}: {BUSY}")).into()),
-            Step::Refuse(refusal @ Refusal::Standby) => {
+            Step::Refuse(refusal @ (Refusal::Standby | Refusal::Yugabyte)) => {
                 Err(Error::new(ErrorKind::UnsafeSettings, format!("{label}: {refusal}")).into())
             }
             Step::Refuse(refusal) => Err(PyRuntimeError::new_err(format!("{label}: {refusal}"))),

@@ -132,6 +132,18 @@ def test_the_driver_of_another_database_is_refused_by_name():
             tenure.lock_transaction(driver, 7)
 
 
+def test_yugabyte_is_refused(connection):
+    connection.execute(
+        """CREATE SCHEMA yugabyte;
+        CREATE FUNCTION yugabyte.version() RETURNS text LANGUAGE sql
+            AS $$ SELECT 'PostgreSQL 15.12-YB-2025.1.0.0-b0' $$;
+        SET LOCAL search_path = yugabyte, pg_catalog"""
+    )
+    with pytest.raises(tenure.UnsafeSettings, match="the server is YugabyteDB"):
+        tenure.lock_transaction(connection, 7)
+    connection.rollback()
+
+
 def test_a_standby_is_refused(connection):
     connection.execute(
         """CREATE SCHEMA standby;

@@ -41,7 +41,7 @@ js_enum! {
         Held,
         Busy,
         InvalidKey { message: String },
-        Standby { message: String },
+        UnsafeServer { message: String },
         Misuse { message: String },
     }
 }
@@ -100,8 +100,8 @@ fn to_js_step(step: Step) -> TransactionLockStep {
         }
         Step::Held => TransactionLockStep::Held,
         Step::Busy => TransactionLockStep::Busy,
-        Step::Refuse(refusal @ Refusal::Standby) => {
-            TransactionLockStep::Standby { message: refusal.to_string() }
+        Step::Refuse(refusal @ (Refusal::Standby | Refusal::Yugabyte)) => {
+            TransactionLockStep::UnsafeServer { message: refusal.to_string() }
         }
         Step::Refuse(refusal) => TransactionLockStep::Misuse { message: refusal.to_string() },
     }

@@ -127,6 +127,16 @@ test("an unknown client, and a function that returns no rows, are refused", limi
   await assert.rejects(lockTransaction(withoutRows, "no rows"), /did not return the row/);
 });
 
+test("YugabyteDB is refused", limit, async (t) => {
+  const client = await begin(t);
+  await client.query(`
+    CREATE SCHEMA yugabyte;
+    CREATE FUNCTION yugabyte.version() RETURNS text LANGUAGE sql AS $$ SELECT 'PostgreSQL 15.12-YB-2025.1.0.0-b0' $$;
+    SET LOCAL search_path = yugabyte, pg_catalog`);
+  const refusal = { name: "StoreError", kind: "unsafe_settings", message: /the server is YugabyteDB/ };
+  await assert.rejects(lockTransaction(client, 7), refusal);
+});
+
 test("a standby is refused", limit, async (t) => {
   const standby = await startPostgres([], new URL(url).port);
   const refusal = { name: "StoreError", kind: "unsafe_settings", message: /the server is a standby/ };

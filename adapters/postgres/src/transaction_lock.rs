@@ -35,7 +35,7 @@ use crate::errors::statement_failed;
 ///
 /// - [`ErrorKind::InvalidArgument`] for an invalid name, for a transaction that a statement has
 ///   ended, and at REPEATABLE READ or SERIALIZABLE, where the snapshot is older than the lock.
-/// - [`ErrorKind::UnsafeSettings`] on a standby.
+/// - [`ErrorKind::UnsafeSettings`] on a standby, and on YugabyteDB.
 /// - The server's error with its [`code`](StoreError::code), such as `40P01` for a deadlock. Roll
 ///   the transaction back.
 ///
@@ -191,7 +191,7 @@ async fn send(
 
 const fn kind_of(refusal: Refusal) -> ErrorKind {
     match refusal {
-        Refusal::Standby => ErrorKind::UnsafeSettings,
+        Refusal::Standby | Refusal::Yugabyte => ErrorKind::UnsafeSettings,
         Refusal::NoTransaction | Refusal::RepeatableRead | Refusal::Serializable => {
             ErrorKind::InvalidArgument
         }

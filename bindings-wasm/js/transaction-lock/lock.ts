@@ -89,5 +89,5 @@ function errorOf(step: Exclude<TransactionLockStep, { kind: "send" | "held" }>, 
   if (step.kind === "invalidKey") return new RangeError(step.message);
 
   const message = `cannot acquire "${printable(lock)}": ${step.message}`;
-  return step.kind === "standby" ? permanent("unsafe_settings", message) : new TypeError(message);
+  return step.kind === "unsafeServer" ? permanent("unsafe_settings", message) : new TypeError(message);
 }

@@ -133,6 +133,7 @@ impl Request {
         let is_held = match outcome {
             "held" => true,
             "busy" => false,
+            "yugabyte" => return Step::Refuse(Refusal::Yugabyte),
             "standby" => return Step::Refuse(Refusal::Standby),
             "repeatable read" => return Step::Refuse(Refusal::RepeatableRead),
             "serializable" => return Step::Refuse(Refusal::Serializable),
@@ -258,6 +259,9 @@ pub enum Refusal {
     Serializable,
     /// The server is a standby, which has advisory locks of its own.
     Standby,
+    /// The server is YugabyteDB. It can report READ COMMITTED while it keeps one snapshot for the
+    /// transaction, and can grant every try without taking a lock.
+    Yugabyte,
     /// The cell is not one that the statement returns.
     Garbled,
     /// The client is a pool.
@@ -281,6 +285,11 @@ impl fmt::Display for Refusal {
             Self::Standby => f.write_str(
                 "the server is a standby, whose locks exclude nobody on the primary: run the \
                  transaction on the primary",
+            ),
+            Self::Yugabyte => f.write_str(
+                "the server is YugabyteDB, where the lock can be granted with a snapshot that \
+                 misses the last holder's writes: use PostgreSQL, or lock the rows with SELECT FOR \
+                 UPDATE",
             ),
             Self::Garbled => f.write_str("the client did not return the row of the lock's query"),
             Self::Pool => f.write_str(

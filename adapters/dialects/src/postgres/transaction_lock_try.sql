@@ -1,4 +1,5 @@
 SELECT CASE
+    WHEN strpos(version(), '-YB-') > 0 THEN 'yugabyte'
     WHEN pg_is_in_recovery() THEN 'standby'
     WHEN current_setting('transaction_isolation') IN ('repeatable read', 'serializable')
         THEN current_setting('transaction_isolation')

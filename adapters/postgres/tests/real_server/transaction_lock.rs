@@ -180,6 +180,24 @@ async fn a_transaction_that_a_statement_has_ended_is_refused() {
 }
 
 #[tokio::test]
+async fn yugabyte_is_refused_before_the_lock_is_tried() {
+    let database = Database::bare().await;
+    let mut client = database.client().await;
+    let transaction = client.transaction().await.unwrap();
+    let disguise = "
+        CREATE FUNCTION version() RETURNS text LANGUAGE sql
+            AS $$ SELECT 'PostgreSQL 15.12-YB-2025.1.0.0-b0 on x86_64-pc-linux-gnu' $$;
+        SET LOCAL search_path = public, pg_catalog";
+    transaction.batch_execute(disguise).await.unwrap();
+
+    let error = lock_transaction(&transaction, "a").await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::UnsafeSettings);
+    assert!(error.to_string().contains("the server is YugabyteDB"), "{error}");
+    let held = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()";
+    assert_eq!(transaction.query(held, &[]).await.unwrap().len(), 0);
+}
+
+#[tokio::test]
 async fn a_standby_is_refused() {
     let primary = postgres::start(&[]).unwrap();
     let standby = postgres::standby_of(&primary).unwrap();
