@@ -13,8 +13,8 @@ use crate::session::Session;
 pub(crate) struct BackendInfo {
     pub(crate) pid: Option<i32>,
     /// Whether both ends of the backend's socket differ from those of the client's. Network address
-    /// translation usually changes only one. Pgpool-II often announces the backend's own process
-    /// ID, and then only this flag reveals it.
+    /// translation usually changes only one. If a pooler announces the backend's own process ID,
+    /// only this flag reveals it.
     pub(crate) is_proxied: bool,
 }
 
@@ -41,7 +41,10 @@ impl BackendInfo {
 
         let local = session.ends;
         let is_same_client = local.client_port.is_some() && client_port == local.client_port;
-        let is_same_server = server_ip == local.server_ip && server_port == Some(local.server_port);
+        // Each machine has the loopback address, so a tunnel may have it at both of its ends.
+        let is_same_server = server_ip == local.server_ip
+            && server_port == Some(local.server_port)
+            && !server_ip.is_some_and(|ip| ip.is_loopback());
         Ok(Self { pid: row.try_get(first)?, is_proxied: !is_same_client && !is_same_server })
     }
 }

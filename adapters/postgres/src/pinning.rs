@@ -12,46 +12,51 @@ use tenure_store::StoreError;
 use tokio::time::timeout;
 use tokio_postgres::{Error, SimpleQueryMessage};
 
-use crate::{announced_pid::announced_pid, errors::not_connected, pgpool, session::Session};
+use crate::{
+    announced_pid::announced_pid, backend_info::BackendInfo, errors::not_connected, pgpool,
+    session::Session,
+};
 
 /// Listens on a channel that is named after the backend, so a shared backend is left with at most
 /// one such channel. The `DO` block hides the command from poolers that emulate `LISTEN`.
 const LISTEN: &str =
     "DO $$ BEGIN EXECUTE format('LISTEN %I', 'tenure_v1_probe_' || pg_backend_pid()); END $$";
 
-/// Returns whether `session`, which must be idle, is proven to be pinned to its backend. `pid` is
-/// what `pg_backend_pid()` has returned in it.
+/// Returns whether `session`, which must be idle, is proven to be pinned to the backend that has
+/// answered in it.
 ///
-/// A pooler announces a process ID of its own at login, so the backend's ID proves a direct
-/// connection. Behind a pooler, the proof is a notification that arrives while the session is idle:
-/// a pooler that shares backends detaches an idle client, and so cannot deliver one. Pgpool-II
-/// is asked for its backends instead, unless there is a second pooler and the proof is required.
-pub(crate) async fn is_pinned(session: &Session, pid: Option<i32>) -> Result<bool, StoreError> {
-    prove(session, pid, None).await
+/// A direct connection announces its backend's process ID at login, and has no proxy. The ID alone
+/// proves nothing, because Supavisor and PgDog announce a counter, which can equal it.
+///
+/// Otherwise the proof is a notification that arrives while the session is idle: a pooler that
+/// shares backends detaches an idle client, and so cannot deliver one. Pgpool-II is asked for its
+/// backends instead, unless there is a second pooler and the proof is required.
+pub(crate) async fn is_pinned(session: &Session, backend: BackendInfo) -> Result<bool, StoreError> {
+    prove(session, backend, None).await
 }
 
 /// Like [`is_pinned`], for a caller that also works unpinned: it does not wait long for a pooler
 /// to provide a second connection.
 pub(crate) async fn is_soon_pinned(
     session: &Session,
-    pid: Option<i32>,
+    backend: BackendInfo,
 ) -> Result<bool, StoreError> {
-    prove(session, pid, Some(Duration::from_millis(1500))).await
+    prove(session, backend, Some(Duration::from_millis(1500))).await
 }
 
-/// Returns whether `session` reaches the server through a pooler, in any mode.
-pub(crate) async fn has_pooler(session: &Session, pid: Option<i32>) -> bool {
+/// Returns whether the login announced another process ID than `pid`, as only a pooler does.
+pub(crate) async fn shows_pooler(session: &Session, pid: Option<i32>) -> bool {
     pid != announced_pid(session.client()).await
 }
 
 /// Returns whether `session` is pinned. With a `limit`, a slow or failed probe counts as unpinned.
 async fn prove(
     session: &Session,
-    pid: Option<i32>,
+    BackendInfo { pid, is_proxied }: BackendInfo,
     limit: Option<Duration>,
 ) -> Result<bool, StoreError> {
     let failed = |error| not_connected(session.address(), &error);
-    if pid.is_some() && !has_pooler(session, pid).await {
+    if pid.is_some() && !is_proxied && !shows_pooler(session, pid).await {
         return Ok(true);
     }
     if pgpool::is_pgpool(session).await.map_err(failed)? {

@@ -13,7 +13,7 @@ use crate::{
     backend_info::BackendInfo,
     errors::{not_connected, not_initialised},
     parameter::cells,
-    pinning::{has_pooler, is_pinned, is_soon_pinned},
+    pinning::{is_pinned, is_soon_pinned, shows_pooler},
     scope::{self, Scope},
     session::Session,
 };
@@ -30,7 +30,6 @@ pub(crate) struct Checked {
     pub(crate) guarantees: Guarantees,
     /// Whether the connection may change its backend, as it does behind a pooler.
     pub(crate) pooled: bool,
-    pub(crate) backend: BackendInfo,
     pub(crate) counter: TokenCounter,
     pub(crate) scope: Scope,
 }
@@ -80,7 +79,7 @@ pub(crate) async fn self_check(
     session: &Session,
     tenancy: Tenancy,
 ) -> Result<Checked, ConnectError> {
-    let Server { scope, backend: backend @ BackendInfo { pid, .. }, mut settings, statements } =
+    let Server { scope, backend, mut settings, statements } =
         read_server(session).await.map_err(ConnectError::Unreachable)?;
 
     // With synchronous standbys, an unreplicated commit is reported only by a notice.
@@ -101,13 +100,13 @@ pub(crate) async fn self_check(
 
     // Then assess them again, knowing whether the session keeps its backend.
     let pinned = if tenancy == Tenancy::Session {
-        is_pinned(session, pid).await
+        is_pinned(session, backend).await
     } else {
-        is_soon_pinned(session, pid).await
+        is_soon_pinned(session, backend).await
     };
     let pooled = !pinned.map_err(ConnectError::Unreachable)?;
     let mut guarantees = assess(settings, &statements, pooled, tenancy)?;
-    if tenancy == Tenancy::Session && has_pooler(session, pid).await {
+    if tenancy == Tenancy::Session && shows_pooler(session, backend.pid).await {
         guarantees.findings.push(Finding::new(POOLER));
     }
     if tenancy == Tenancy::Term && scope.schema.is_none() {
@@ -115,14 +114,14 @@ pub(crate) async fn self_check(
         return Err(ConnectError::Unreachable(not_initialised(session.address())));
     }
     let counter = TokenCounter { database: scope.database.clone(), issue: counter_issue(settings) };
-    Ok(Checked { guarantees, pooled, backend, counter, scope })
+    Ok(Checked { guarantees, pooled, counter, scope })
 }
 
 /// Repeats the checks for advisory locks on a new session, which may have reached another server
 /// or pooler. A standby is accepted, because it refuses each request and may be promoted.
 pub(crate) async fn check_advisory_session(session: &Session) -> Result<(), StoreError> {
-    let Server { backend: BackendInfo { pid, .. }, settings, .. } = read_server(session).await?;
-    let settings = settings.advisory(true).pinned(is_pinned(session, pid).await?);
+    let Server { backend, settings, .. } = read_server(session).await?;
+    let settings = settings.advisory(true).pinned(is_pinned(session, backend).await?);
     let refused =
         settings.concerns().find(|issue| issue.is_unsafe() && *issue != SettingsIssue::Standby);
     refused.map_or(Ok(()), |issue| {

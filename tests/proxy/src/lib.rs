@@ -52,6 +52,7 @@ struct Wire {
     awaits_reply: AtomicBool,
     swallow: AtomicBool,
     refuse: AtomicBool,
+    keeps_client_ports: AtomicBool,
     is_port_closed: watch::Sender<bool>,
     stall: watch::Sender<Duration>,
     answer_pause: watch::Sender<Duration>,
@@ -98,6 +99,16 @@ impl Proxy {
         let wire = Arc::<Wire>::default();
         tokio::spawn(listen(listener, server_port, Arc::clone(&wire)));
         Ok(Self { port, wire })
+    }
+
+    /// Like [`start`](Self::start), but connections reach the server from 127.0.0.2 and from their
+    /// client's own port, as through network address translation. A PostgreSQL store takes them for
+    /// direct ones, and so opens no second connection to rule out a pooler.
+    #[doc(hidden)]
+    pub async fn start_as_nat(server_port: u16) -> io::Result<Self> {
+        let proxy = Self::start(server_port).await?;
+        proxy.wire.keeps_client_ports.store(true, Ordering::SeqCst);
+        Ok(proxy)
     }
 
     #[doc(hidden)]
@@ -270,11 +281,12 @@ async fn listen(mut listener: TcpListener, server_port: u16, wire: Arc<Wire>) ->
 
 /// Connects each new client to the server, and spawns a task that forwards their traffic.
 async fn accept(listener: TcpListener, server_port: u16, wire: Arc<Wire>) {
-    while let Ok((client, _)) = listener.accept().await {
+    while let Ok((client, peer)) = listener.accept().await {
         if wire.refuse.load(Ordering::SeqCst) {
             continue;
         }
-        let Ok(server) = TcpStream::connect((Ipv4Addr::LOCALHOST, server_port)).await else {
+        let own_port = wire.keeps_client_ports.load(Ordering::SeqCst).then(|| peer.port());
+        let Ok(server) = connect(server_port, own_port).await else {
             continue;
         };
 
@@ -293,6 +305,16 @@ async fn accept(listener: TcpListener, server_port: u16, wire: Arc<Wire>) {
             wire.open.fetch_sub(1, Ordering::SeqCst);
         });
     }
+}
+
+/// Connects to the server. The client has `own_port` on 127.0.0.1, so that needs another address.
+async fn connect(server_port: u16, own_port: Option<u16>) -> io::Result<TcpStream> {
+    let socket = TcpSocket::new_v4()?;
+    if let Some(port) = own_port {
+        socket.set_reuseaddr(true)?;
+        socket.bind((Ipv4Addr::new(127, 0, 0, 2), port).into())?;
+    }
+    socket.connect((Ipv4Addr::LOCALHOST, server_port).into()).await
 }
 
 /// Forwards one connection in both directions, until it ends or is cut.

@@ -61,8 +61,7 @@ pub(super) struct Connection {
     session: Arc<Session>,
     tables: TableGate,
     runtime: Handle,
-    /// The session's backend, or `None` unless the session is pinned.
-    backend: Option<BackendInfo>,
+    is_pinned: bool,
     /// Started by the first wait on a pinned session.
     listener: OnceLock<Listener>,
 }
@@ -76,8 +75,7 @@ impl LeaseConnector {
         let session = Session::open(address, Arc::clone(&wakeups)).await;
         let session = session.map_err(ConnectError::Unreachable)?;
         let checked = self_check(&session, Tenancy::Term).await?;
-        let backend = (!checked.pooled).then_some(checked.backend);
-        let connection = Connection::set_up(session, backend).await;
+        let connection = Connection::set_up(session, !checked.pooled).await;
         let connector = Self { address: address.clone(), pooled: checked.pooled, wakeups };
         Ok((connector, connection.map_err(ConnectError::Unreachable)?, checked))
     }
@@ -86,13 +84,13 @@ impl LeaseConnector {
     pub(super) async fn open(&self) -> Result<Connection, StoreError> {
         let session = Session::open(&self.address, Arc::clone(&self.wakeups)).await?;
         if self.pooled {
-            return Connection::set_up(session, None).await;
+            return Connection::set_up(session, false).await;
         }
         // A new connection may lead through a pooler although the first one did not.
         let backend = BackendInfo::read(&session).await;
         let backend = backend.map_err(|error| not_connected(session.address(), &error))?;
-        let pinned = is_soon_pinned(&session, backend.pid).await?;
-        Connection::set_up(session, pinned.then_some(backend)).await
+        let is_pinned = is_soon_pinned(&session, backend).await?;
+        Connection::set_up(session, is_pinned).await
     }
 }
 
@@ -123,11 +121,8 @@ impl fmt::Display for LeaseConnector {
 }
 
 impl Connection {
-    async fn set_up(
-        mut session: Session,
-        backend: Option<BackendInfo>,
-    ) -> Result<Self, StoreError> {
-        let tables = if backend.is_some() {
+    async fn set_up(mut session: Session, is_pinned: bool) -> Result<Self, StoreError> {
+        let tables = if is_pinned {
             let is_locked = set_up_pinned(&mut session).await?;
             TableGate::open(&session, |table| is_locked && table == Table::LEASE).await?
         } else {
@@ -136,7 +131,13 @@ impl Connection {
             TableGate::open(&session, |_| true).await?
         };
         let runtime = Handle::current();
-        Ok(Self { session: Arc::new(session), tables, runtime, backend, listener: OnceLock::new() })
+        Ok(Self {
+            session: Arc::new(session),
+            tables,
+            runtime,
+            is_pinned,
+            listener: OnceLock::new(),
+        })
     }
 
     /// Runs one of the dialect's operations, unless a table of its first statement is locked.
@@ -178,10 +179,12 @@ impl Connection {
 
     /// Returns the session's listener, unless a pooler rules one out.
     fn start_listener(&self, wakeups: &Arc<Wakeups>, has_gap: bool) -> Option<&Listener> {
-        let backend = self.backend?;
+        if !self.is_pinned {
+            return None;
+        }
         Some(self.listener.get_or_init(|| {
             let session = Arc::clone(&self.session);
-            Listener::start(session, backend, Arc::clone(wakeups), has_gap, &self.runtime)
+            Listener::start(session, Arc::clone(wakeups), has_gap, &self.runtime)
         }))
     }
 }

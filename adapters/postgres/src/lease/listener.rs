@@ -14,9 +14,7 @@ use tokio_postgres::{Error, SimpleQueryMessage};
 
 use super::wakeups::Wakeups;
 use crate::{
-    backend_info::BackendInfo,
     errors::not_connected,
-    pgpool::is_pgpool,
     session::{READ_ONLY, Session},
 };
 
@@ -37,7 +35,6 @@ struct Status {
 
 struct Task {
     session: Arc<Session>,
-    backend: BackendInfo,
     wakeups: Arc<Wakeups>,
     revision: watch::Receiver<u64>,
     marks: Marks,
@@ -50,7 +47,6 @@ impl Listener {
     /// Starts the task. `has_gap` says that the store's waiters have lost their connection.
     pub(super) fn start(
         session: Arc<Session>,
-        backend: BackendInfo,
         wakeups: Arc<Wakeups>,
         has_gap: bool,
         runtime: &Handle,
@@ -58,7 +54,7 @@ impl Listener {
         let (sender, status) = watch::channel(Status::default());
         let revision = wakeups.revision();
         let marks = Marks::default();
-        let task = Task { session, backend, wakeups, revision, marks, has_gap, status: sender };
+        let task = Task { session, wakeups, revision, marks, has_gap, status: sender };
 
         let mut running = JoinSet::new();
         running.spawn_on(task.run(), runtime);
@@ -122,8 +118,8 @@ impl Task {
 
     /// Starts listening, and returns whether the session can.
     async fn listen(&self) -> Result<bool, Error> {
-        let has_asked = self.session.address().is_pgpool.initialized();
-        if (has_asked || self.backend.is_proxied) && is_pgpool(&self.session).await? {
+        // The proof that the session is pinned has asked any proxy.
+        if self.session.address().is_pgpool.get() == Some(&true) {
             return Ok(false);
         }
         match self.session.run_simple("LISTEN tenure_v1").await {

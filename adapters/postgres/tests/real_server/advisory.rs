@@ -286,7 +286,7 @@ async fn a_wait_without_a_timeout_fails_if_the_server_falls_silent() {
 #[tokio::test]
 async fn many_waiters_queue_on_one_connection() {
     let database = Database::new().await;
-    let proxy = Proxy::start(database.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
     let before = proxy.connections();
@@ -446,7 +446,7 @@ async fn an_unresponsive_session_is_closed() {
 #[tokio::test]
 async fn a_slow_connect_outlives_its_request_and_serves_the_next() {
     let database = Database::new().await;
-    let proxy = Proxy::start(database.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let lock = name("a");
     let connections = proxy.connections();
@@ -584,7 +584,7 @@ async fn acquire_and_release_are_one_round_trip_each() {
 #[tokio::test]
 async fn a_thousand_locks_are_held_by_a_few_connections() {
     let database = Database::new().await;
-    let proxy = Proxy::start(database.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
     let store = PostgresAdvisoryStore::connect(&database.url_at(proxy.port())).await.unwrap();
     let before = proxy.connections();
     let locks: Vec<_> = (0..1000).map(|number| name(&format!("lock {number}"))).collect();

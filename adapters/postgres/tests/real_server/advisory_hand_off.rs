@@ -56,7 +56,7 @@ impl Contest {
 
         let store = PostgresAdvisoryStore::connect(&url).await.unwrap();
         let rival = Lock::new(store, "a").unwrap().acquire().await.unwrap();
-        let proxy = Proxy::start(server.port()).await.unwrap();
+        let proxy = Proxy::start_as_nat(server.port()).await.unwrap();
 
         let rivals_token = rival.token();
         let mut contest = Self { rival: Some(rival), rivals_token, proxy, seen: 0, server };
@@ -197,7 +197,7 @@ async fn without_an_idle_session_a_long_wait_tries_once_and_reads_no_holder() {
 #[tokio::test]
 async fn three_hundred_free_locks_share_a_few_sessions() {
     let database = Database::new().await;
-    let proxy = Proxy::start(database.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
     let client = connect(database.url_at(proxy.port())).await;
     let lock = |number: u32| Lock::new(client.clone(), format!("lock {number}")).unwrap();
     let at_first = proxy.connections();

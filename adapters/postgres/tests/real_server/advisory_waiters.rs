@@ -34,7 +34,7 @@ impl Contest {
         let database = Database::new().await;
         let rival = Lock::new(database.advisory().await, "a").unwrap().acquire().await.unwrap();
 
-        let proxy = Proxy::start(database.port()).await.unwrap();
+        let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
         let url = database.url_at(proxy.port());
         let connect = move || {
             let url = url.clone();

@@ -115,7 +115,7 @@ async fn refused_for_now(store: &impl Store) {
 async fn requests_to_a_demoted_server_share_a_session() {
     let mut server = postgres::start(&[]).unwrap();
     init(&server_url(&server)).await.unwrap();
-    let proxy = Proxy::start(server.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
     execute(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
 
@@ -144,7 +144,7 @@ async fn a_silent_host_does_not_block_the_next_host() {
 #[tokio::test]
 async fn the_host_that_answered_last_is_tried_first() {
     let database = Database::new().await;
-    let first = Proxy::start(database.port()).await.unwrap();
+    let first = Proxy::start_as_nat(database.port()).await.unwrap();
     first.swallow(true);
     let url = url_of_two(first.port(), database.port(), database.name());
     PostgresStore::connect(&url).await.unwrap();

@@ -270,7 +270,7 @@ async fn an_impossible_row_ends_the_use_of_its_connection() {
     const EMPTY_ROW: &[u8] = b"D\0\0\0\x06\0\0";
 
     let database = Database::new().await;
-    let proxy = Proxy::start(database.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(database.port()).await.unwrap();
     let mut taps = proxy.tap();
     let adds_row = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&adds_row);

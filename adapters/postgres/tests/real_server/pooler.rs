@@ -6,6 +6,10 @@ use tenure_core::{Failure, Reply, Waiting};
 use tenure_postgres::{PostgresAdvisoryStore, PostgresStore};
 use tenure_servers::{Server, postgres};
 use tenure_store::{ConnectError, Inspection, Store as _};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy},
+    net::{TcpListener, TcpStream},
+};
 
 use crate::{
     advisory::held,
@@ -39,19 +43,75 @@ async fn concurrent_clients_of_a_transaction_pooler_use_the_lease_table() {
     let pool = pool(&database, "transaction");
     let url = database.url_at(pool.port());
     join_all((0..12).map(async |client| {
-        for round in 1..=5 {
+        for _ in 0..5 {
             let store = PostgresStore::connect(&url).await.unwrap();
             assert_eq!(store.profile().waiting, Waiting::Poll);
             // Long names make the pooler read a statement in several parts.
             join_all((0..3).map(async |lock| {
                 let lock = name(&format!("{client} {lock:4000}"));
-                assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, round));
+                acquired(&store, &lock, 1).await;
                 assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
             }))
             .await;
         }
     }))
     .await;
+}
+
+/// Starts a relay to `port` that announces `pid` at each login, and returns its own port.
+async fn announcing(pid: i32, port: u16) -> u16 {
+    const BACKEND_KEY_DATA: u8 = b'K';
+
+    let relay = move |client: TcpStream| async move {
+        let (mut from_client, mut to_client) = client.into_split();
+        let (mut from_server, mut to_server) =
+            TcpStream::connect(("127.0.0.1", port)).await?.into_split();
+        tokio::spawn(async move { copy(&mut from_client, &mut to_server).await });
+        loop {
+            let kind = from_server.read_u8().await?;
+            let length = from_server.read_u32().await?;
+            let mut body = vec![0; usize::try_from(length).unwrap() - size_of::<u32>()];
+            from_server.read_exact(&mut body).await?;
+            if kind == BACKEND_KEY_DATA {
+                body[..size_of::<i32>()].copy_from_slice(&pid.to_be_bytes());
+            }
+            to_client.write_all(&[&[kind], &length.to_be_bytes()[..], &body].concat()).await?;
+            if kind == BACKEND_KEY_DATA {
+                return copy(&mut from_server, &mut to_client).await;
+            }
+        }
+    };
+
+    let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
+    let own_port = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(relay(client));
+        }
+    });
+    own_port
+}
+
+/// Supavisor and PgDog announce a counter, which sooner or later is the ID of a backend.
+#[tokio::test]
+async fn a_transaction_pooler_that_announces_its_backends_id_is_still_a_pooler() {
+    let database = Database::new().await;
+    let settings = [("pool_mode", "transaction"), ("default_pool_size", "1")];
+    let pool = postgres::pool(database.port(), &settings).unwrap();
+    let application = client(&database.url_at(pool.port())).await;
+    let backend = async || {
+        let query = "SELECT pg_backend_pid(), current_setting('lock_timeout')";
+        let row = application.query_typed_one(query, &[]).await.unwrap();
+        (row.get::<_, i32>(0), row.get::<_, String>(1))
+    };
+    let before = backend().await;
+    let url = database.url_at(announcing(before.0, pool.port()).await) + "?sslmode=disable";
+
+    let connected = PostgresAdvisoryStore::connect(&url).await;
+    assert!(matches!(connected, Err(ConnectError::Unsafe(_))), "{connected:?}");
+    let leases = PostgresStore::connect(&url).await.unwrap();
+    assert_eq!(leases.profile().waiting, Waiting::Poll);
+    assert_eq!(backend().await, before);
 }
 
 #[tokio::test]

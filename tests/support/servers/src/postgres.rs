@@ -110,6 +110,10 @@ impl Recipe for Postgres {
             let args = ["--auth=trust", "--encoding=UTF8"];
             let initdb = || create_data(&self.programs.join("initdb"), &args, &place.folder);
             template::fill(&data, &self.programs.join("postgres"), initdb)?;
+
+            // `Proxy::start_as_nat` connects from this address.
+            let logins = data.join("pg_hba.conf");
+            fs::write(&logins, fs::read_to_string(&logins)? + "host all all 127.0.0.2/32 trust\n")?;
         }
 
         for (name, content) in &self.files {

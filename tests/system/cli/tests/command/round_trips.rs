@@ -90,7 +90,11 @@ async fn check(name: &str, server: &Server, url: &str, limits: [usize; 2]) {
 /// Runs `tenure run` through a proxy, and returns the round trips until its job starts.
 #[expect(clippy::disallowed_methods, reason = "this test does not fork")]
 async fn count(server: &Server, url: &str, attempt: u32) -> usize {
-    let proxy = Proxy::start(server.port()).await.unwrap();
+    let proxy = if url.starts_with("postgres") {
+        Proxy::start_as_nat(server.port()).await.unwrap()
+    } else {
+        Proxy::start(server.port()).await.unwrap()
+    };
     proxy.pause_before_answers(attempt * Duration::from_millis(5));
     let url = at_port(url, proxy.port());
     // The proxy does not count TCP's handshake, or the wait for a server that speaks first.
