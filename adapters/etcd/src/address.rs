@@ -3,7 +3,8 @@
 use std::{env, fmt, time::Duration};
 
 use tenure_store::{
-    AtAfterSlash, ConnectError, Host, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError,
+    AtAfterSlash, ConnectError, Host, Rotating, Secret, StoreAddress, StoreUrl, TlsFile, TlsFiles,
+    UrlError,
 };
 use tenure_support::{connecting, tls};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
@@ -81,13 +82,15 @@ impl Address {
             credentials.password = password;
         }
 
-        let files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
+        let mut files = TlsFiles::take(url.options(), ["cacert", "cert", "key"]);
         let connect_timeout = connecting::take_timeout(url.options())?;
         url.options()
             .refuse_rest("cacert, cert, key, password_file, connect_timeout")
             .map_err(invalid)?;
         if !uses_tls {
             files.refuse_without_tls("write etcds:// instead of etcd://")?;
+        } else if url.password().is_none() {
+            files = files.or(files_of_etcdctl());
         }
 
         let members = url.hosts().iter().map(|host| Member::new(host, uses_tls));
@@ -197,6 +200,14 @@ impl fmt::Display for Member {
 
 fn has_login(url: &StoreUrl) -> bool {
     url.user().is_some() || url.password().is_some()
+}
+
+/// Returns the CA, the client certificate and its key that go with the login of `etcdctl`.
+fn files_of_etcdctl() -> [Option<TlsFile>; 3] {
+    ["ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"].map(|name| {
+        let path = env::var_os(name).filter(|path| !path.is_empty())?;
+        Some(TlsFile::new(name, path))
+    })
 }
 
 /// Builds the members' TLS endpoints from `files`, and again whenever the files change.

@@ -1,34 +1,36 @@
 //! Parses a MySQL URL into the client library's options.
 
+mod handshake;
+mod listed_tls;
 mod option_files;
+mod tls_options;
 
 use std::{env, fmt, time::Duration};
 
-use mysql_async::{ClientIdentity, Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
+use mysql_async::{Conn, DriverError, Error, Opts, OptsBuilder, SslOpts};
 use percent_encoding::percent_decode_str;
 use tenure_store::{
     ConnectError, Rotating, Secret, StoreAddress, StoreUrl, TlsFiles, UrlError, expand_home,
 };
-use tenure_support::{
-    connecting,
-    tls::{self, install_default_provider},
+use tenure_support::{connecting, tls::install_default_provider};
+
+use self::{
+    handshake::{ACCESS_DENIED, Handshake},
+    option_files::{Environment, OptionFiles},
+    tls_options::{Need, Tls},
 };
 
-use self::option_files::{Environment, OptionFiles};
-
 const PORT: u16 = 3306;
-const ACCESS_DENIED: u16 = 1045;
 
 /// The server's location and the login. Its `Debug` and `Display` texts contain no secret.
 #[derive(Clone)]
 pub(crate) struct Address {
     opts: Opts,
     password: Rotating<Option<String>>,
-    tls: Option<Rotating<SslOpts>>,
+    tls: Option<Tls>,
+    handshake: Handshake,
     scheme: Scheme,
     pub(crate) connect_timeout: Duration,
-    /// Whether a connection may fall back to plain text (`ssl-mode=preferred`).
-    tls_is_optional: bool,
     /// The login that the URL gives, if the environment or an option file has added to it.
     own_login: Option<OwnLogin>,
     /// The `mysql` client's option files. They are used only if the URL has no password.
@@ -48,7 +50,7 @@ enum Scheme {
 }
 
 impl Address {
-    /// Parses a URL, and completes its login from option files and the environment.
+    /// Parses a URL, and completes its login and TLS settings from option files and the environment.
     ///
     /// # Errors
     ///
@@ -91,18 +93,10 @@ impl Address {
             ));
         }
 
-        // Decide on TLS, which a Unix socket does not use.
-        let tls_is_optional = mode.as_deref() == Some("preferred") && files.first_given().is_none();
-        let mut tls = tls(mode.as_deref(), &files)?;
-        if tls_is_optional && socket.is_some() {
-            tls = None;
-        }
-        if tls.is_some() && socket.is_some() {
-            return Err(ConnectError::Invalid(
-                "the URL option `socket` cannot be combined with TLS: remove it or the ssl- options"
-                    .into(),
-            ));
-        }
+        // A login from the option files comes with their TLS settings.
+        let option_files = url.password().is_none().then(|| OptionFiles::new(env));
+        let listed = option_files.as_ref().map(|files| files.read().tls).unwrap_or_default();
+        let tls = tls_options::resolve(mode.as_deref(), files, &listed, socket.is_some())?;
         if tls.is_some() {
             // The client library panics if the process has several crypto providers and no default.
             install_default_provider();
@@ -140,9 +134,9 @@ impl Address {
             tls,
             scheme,
             connect_timeout,
-            tls_is_optional,
+            handshake: Handshake::default(),
             own_login,
-            option_files: url.password().is_none().then(|| OptionFiles::new(env)),
+            option_files,
         };
         Ok(address.with_current_credentials())
     }
@@ -151,11 +145,11 @@ impl Address {
     pub(crate) fn with_current_credentials(&self) -> Self {
         let opts = OptsBuilder::from_opts(self.opts.clone())
             .pass(self.password.current())
-            .ssl_opts(self.tls.as_ref().map(Rotating::current));
+            .ssl_opts(self.tls.as_ref().map(|tls| tls.options.current()));
         Self { opts: opts.into(), ..self.clone() }
     }
 
-    /// Calls `connect`, and again if `ssl-mode` allows a handshake that the first attempt did not.
+    /// Calls `connect`, and again if the TLS settings allow another handshake than the first.
     ///
     /// A password from the environment may be meant for another account. If it is rejected, the
     /// URL's own login is tried, so that an account without a password works.
@@ -163,12 +157,8 @@ impl Address {
         &self,
         connect: impl Fn(Opts) -> F,
     ) -> Result<Conn, Error> {
-        let mut opts = self.opts.clone();
-        let mut outcome = connect(opts.clone()).await;
-        if let Some(other) = outcome.as_ref().err().and_then(|error| self.tls_fallback(error)) {
-            opts = other;
-            outcome = connect(opts.clone()).await;
-        }
+        let need = self.tls.as_ref().map_or(Need::Always, |tls| tls.need);
+        let (opts, outcome) = self.handshake.connect(&self.opts, need, &connect).await;
         match (outcome, &self.own_login) {
             (Err(denied), Some(own)) if is_denied(&denied) => {
                 let opts = OptsBuilder::from_opts(opts).user(own.user.clone()).pass(None::<String>);
@@ -182,22 +172,9 @@ impl Address {
         self.opts.pass()
     }
 
-    fn tls_fallback(&self, error: &Error) -> Option<Opts> {
-        let tls = self.opts.ssl_opts()?;
-        let tls = if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
-            if !self.tls_is_optional {
-                return None;
-            }
-            None
-        } else if tls.skip_domain_validation() && error.to_string().contains("not valid for name") {
-            // For `verify-ca`, mysql_async 0.37 accepts a mismatch only if the error's text contains
-            // this word. Current rustls prints the expected name in its place. The chain is still
-            // verified, and the first attempt keeps the real name for servers that route by it.
-            Some(tls.clone().with_danger_tls_hostname_override(Some("NotValidForName")))
-        } else {
-            return None;
-        };
-        Some(OptsBuilder::from_opts(self.opts.clone()).ssl_opts(tls).into())
+    /// Returns a warning if the last login fell back to plain text after a failed handshake.
+    pub(crate) fn tls_warning(&self) -> Option<String> {
+        self.handshake.warning()
     }
 
     pub(crate) fn database(&self) -> &str {
@@ -260,48 +237,19 @@ fn database(raw_path: &str) -> Result<String, ConnectError> {
     Ok(percent_decode_str(name).decode_utf8_lossy().into_owned())
 }
 
-/// Returns the TLS options. A certificate option turns TLS on, and a given CA is always checked.
-fn tls(mode: Option<&str>, files: &TlsFiles) -> Result<Option<Rotating<SslOpts>>, ConnectError> {
-    let [ca, ..] = files.paths();
-    let verifies = match mode {
-        None if files.first_given().is_none() => return Ok(None),
-        Some("disabled") => {
-            return files.refuse_without_tls("remove it or ssl-mode=disabled").map(|()| None);
-        }
-        None | Some("preferred" | "required") => ca.is_some(),
-        Some("verify-ca" | "verify-identity") => true,
-        Some(_) => {
-            return Err(ConnectError::Invalid(
-                "ssl-mode is one of disabled, preferred, required, verify-ca and verify-identity"
-                    .into(),
-            ));
-        }
-    };
-    let common = SslOpts::default()
-        .with_danger_accept_invalid_certs(!verifies)
-        // Anyone can get a certificate from a public CA, so only the name tells servers apart.
-        .with_danger_skip_domain_validation(mode == Some("verify-ca") && ca.is_some())
-        .with_disable_built_in_roots(ca.is_some());
-    let options = tls::rotating(files, move |ca, identity| {
-        let identity =
-            identity.cloned().map(|[cert, key]| ClientIdentity::new(cert.into(), key.into()));
-        let roots = ca.into_iter().map(|ca| ca.to_vec().into()).collect();
-        Ok(common.clone().with_root_certs(roots).with_client_identity(identity))
-    });
-    options.map(Some)
-}
-
 /// The plugin sends the password itself, so the server must prove its identity first. A cloud's CA signs
 /// for all its customers, so that includes the name.
 fn allows_cleartext(
     option: Option<&str>,
     mode: Option<&str>,
-    tls: Option<&Rotating<SslOpts>>,
+    tls: Option<&Tls>,
 ) -> Result<bool, ConnectError> {
-    let verifies = |tls: SslOpts| !tls.accept_invalid_certs() && mode != Some("verify-ca");
+    let checks_name = |tls: SslOpts| !tls.accept_invalid_certs() && !tls.skip_domain_validation();
+    let is_verified = mode != Some("verify-ca")
+        && tls.is_some_and(|tls| tls.need == Need::Always && checks_name(tls.options.current()));
     let cause = match option.map(str::to_ascii_lowercase).as_deref() {
         None | Some("false") => return Ok(false),
-        Some("true") if tls.map(Rotating::current).is_some_and(verifies) => return Ok(true),
+        Some("true") if is_verified => return Ok(true),
         Some("true") => {
             "needs a verified certificate: use ssl-mode=verify-identity, with ssl-ca=FILE for a \
              private CA"
@@ -346,6 +294,111 @@ fn is_denied(error: &Error) -> bool {
 mod tests {
     use super::*;
 
+    /// Parses `url` without variables, and so without a home folder.
+    fn parse(url: &str) -> Result<Address, ConnectError> {
+        Address::parse_with(url, &|_| None)
+    }
+
+    /// Parses `mysql://{rest}` beside a `~/.my.cnf` with these options, and describes its TLS. In
+    /// both, `PEM` stands for a file with a certificate and its key.
+    #[expect(clippy::unwrap_in_result, reason = "the result is what the tests check")]
+    fn tls_beside(options: &str, rest: &str) -> Result<String, ConnectError> {
+        let home = tempfile::tempdir().unwrap();
+        let pem = home.path().join("both.pem").display().to_string();
+        let made = rcgen::generate_simple_self_signed(["h".to_owned()]).unwrap();
+        std::fs::write(&pem, made.cert.pem() + &made.signing_key.serialize_pem()).unwrap();
+        let text = format!("[client]\n{}", options.replace("PEM", &pem));
+        std::fs::write(home.path().join(".my.cnf"), text).unwrap();
+
+        let env = |name: &str| (name == "HOME").then(|| home.path().display().to_string());
+        let address = Address::parse_with(&format!("mysql://{}", rest.replace("PEM", &pem)), &env)?;
+        let Some(Tls { options, need }) = address.tls else { return Ok("plain".into()) };
+        let options = options.current();
+        let checked = match (options.accept_invalid_certs(), options.skip_domain_validation()) {
+            (true, _) => "unverified",
+            (false, true) => "chain",
+            (false, false) => "name",
+        };
+        let identity = if options.client_identity().is_some() { " identity" } else { "" };
+        Ok(format!("{need:?} {checked}{identity}"))
+    }
+
+    #[test]
+    fn tls_options_have_the_spellings_of_the_clients() {
+        for (options, expected) in [
+            ("", "IfItWorks unverified"),
+            ("[mysqld]\nssl-ca=PEM", "IfItWorks unverified"),
+            ("ssl", "Always unverified"),
+            ("enable-ssl # always", "Always unverified"),
+            ("skip-ssl", "plain"),
+            ("loose_disable_ssl\r\n", "plain"),
+            ("SSL = Off", "plain"),
+            ("ssl-mode=DISABLED\nssl-ca=PEM", "plain"),
+            ("ssl-ca=PEM\nssl=0", "plain"),
+            ("skip-ssl\nssl-ca=PEM", "Always chain"),
+            ("skip-ssl\nskip-ssl-verify-server-cert", "plain"),
+            ("ssl-ca=PEM\nssl-ca=", "IfItWorks unverified"),
+            ("ssl-mode=PREFERRED", "IfOffered unverified"),
+            ("ssl_mode = 'REQUIRED'", "Always unverified"),
+            ("ssl-mode=VERIFY_CA\nssl_ca = \"PEM\"", "Always chain"),
+            ("ssl-mode=VERIFY_IDENTITY\nssl-ca=PEM", "Always name"),
+            ("ssl-verify-server-cert", "Always name"),
+            ("ssl-ca=PEM\nssl-verify=TRUE", "Always name"),
+            ("ssl-verify-server-cert\ndisable-ssl-verify-server-cert", "IfItWorks unverified"),
+            ("ssl-ca=PEM\nssl-verify-server-cert=false", "Always chain"),
+            ("ssl-cert=PEM\nssl-key=PEM", "Always unverified identity"),
+            ("ssl-cert=PEM", "Always unverified identity"),
+            ("ssl-ca=PEM\nssl-capath=/certs\ntls-version=TLSv1.2,TLSv1.3", "Always chain"),
+        ] {
+            assert_eq!(tls_beside(options, "u@h/d").unwrap(), expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn option_files_give_only_the_tls_settings_that_the_address_lacks() {
+        for (options, rest, expected) in [
+            ("ssl-ca=PEM", "u:own@h/d", "IfItWorks unverified"),
+            ("ssl-ca=PEM\nssl-crl=PEM", "u@h/d?ssl-mode=disabled", "plain"),
+            ("ssl-mode=REQUIRED", "u@h/d?socket=/s", "plain"),
+            ("ssl-ca=PEM", "u@h/d?ssl-mode=required", "Always chain"),
+            ("ssl-ca=PEM\nssl-verify-server-cert", "u@h/d?ssl-mode=required", "Always name"),
+            ("ssl-ca=PEM\nssl-verify-server-cert", "u@h/d?ssl-mode=verify-ca", "Always chain"),
+            ("ssl-ca=/nowhere\nssl-cert=PEM", "u@h/d?ssl-ca=PEM", "Always name identity"),
+            ("skip-ssl", "u@h/d?ssl-mode=required", "Always unverified"),
+            ("skip-ssl", "u@h/d?ssl-ca=PEM", "Always name"),
+        ] {
+            assert_eq!(tls_beside(options, rest).unwrap(), expected, "{options} {rest}");
+        }
+    }
+
+    #[test]
+    fn a_listed_option_that_is_not_honoured_is_refused_with_its_line() {
+        for option in [
+            "ssl-mode=secret",
+            "ssl-ca=secret",
+            "ssl-capath=secret",
+            "ssl-cipher=secret",
+            "ssl-crl=secret",
+            "ssl-fp=secret",
+            "tls-version=TLSv1.3",
+        ] {
+            let text = tls_beside(option, "u@h/d").unwrap_err().to_string();
+            let (name, _) = option.split_once('=').unwrap();
+            let is_named = text.contains(name) && text.contains(".my.cnf, line 2");
+            assert!(is_named && !text.contains("secret"), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_cleartext_plugin_needs_a_verified_name_wherever_the_ca_is_from() {
+        let rest = "u@h/d?enable-cleartext-plugin=true";
+        tls_beside("ssl-ca=PEM\nssl-verify-server-cert", rest).unwrap();
+        for options in ["", "ssl-ca=PEM", "ssl-mode=PREFERRED\nssl-ca=PEM"] {
+            let text = tls_beside(options, rest).unwrap_err().to_string();
+            assert!(text.contains("needs a verified certificate"), "{options}: {text}");
+        }
+    }
+
     #[test]
     fn valid_addresses_are_parsed() {
         for (url, shown) in [
@@ -355,11 +408,11 @@ mod tests {
             ("mysql+getlock://u:s%40cret@h/d?ssl-mode=REQUIRED", "h:3306"),
             ("mariadb+getlock://u@h/d?socket=/run/mysqld/mysqld.sock", "/run/mysqld/mysqld.sock"),
         ] {
-            let address = Address::parse(url).unwrap();
+            let address = parse(url).unwrap();
             assert_eq!(address.to_string(), shown);
             assert!(!format!("{address:?}").contains("cret"));
         }
-        let address = Address::parse("mysql://u:s%40cret@h/d").unwrap();
+        let address = parse("mysql://u:s%40cret@h/d").unwrap();
         assert_eq!(address.opts.pass(), Some("s@cret"));
         assert!(!address.opts.prefer_socket());
     }
@@ -373,7 +426,7 @@ mod tests {
             ("mysql://u:a%2541@[::ffff:127.0.0.1]:1/a%2Fb \r\n", "a%41", "a/b"),
             ("mysql://u:a%23%3F%2F@h/app?ssl-mode=DISABLED&socket=/s", "a#?/", "app"),
         ] {
-            let address = Address::parse(url).unwrap();
+            let address = parse(url).unwrap();
             assert_eq!((address.opts.pass(), address.database()), (Some(password), database));
         }
     }
@@ -432,7 +485,7 @@ mod tests {
     #[test]
     fn the_certificate_is_verified_only_in_a_verify_mode() {
         let accepts_invalid_certs = |mode: &str| {
-            let address = Address::parse(&format!("mysql://h/d?ssl-mode={mode}")).unwrap();
+            let address = parse(&format!("mysql://h/d?ssl-mode={mode}")).unwrap();
             address.opts.ssl_opts().map(SslOpts::accept_invalid_certs)
         };
         assert_eq!(accepts_invalid_certs("disabled"), None);
@@ -443,7 +496,7 @@ mod tests {
 
     #[test]
     fn verify_ca_checks_the_name_if_the_roots_are_public() {
-        let address = Address::parse("mysql://u:p@h:1/d?ssl-mode=verify-ca").unwrap();
+        let address = parse("mysql://u:p@h:1/d?ssl-mode=verify-ca").unwrap();
         let tls = address.opts.ssl_opts().unwrap();
         assert!(!tls.accept_invalid_certs() && !tls.skip_domain_validation());
     }
@@ -465,7 +518,7 @@ mod tests {
             "mysql://user:secret@host/d?ssl-mode=required&ssl-cert=secret",
             "mysql://user:secret@host/d?ssl-mode=required&ssl-ca=/nowhere",
         ] {
-            match Address::parse(url) {
+            match parse(url) {
                 Err(ConnectError::Invalid(text)) => assert!(!text.contains("secret"), "{text}"),
                 other => panic!("{url}: {other:?}"),
             }

@@ -13,7 +13,7 @@ use tenure_dialects::{
     sql::{AdminStatements, Key, Statement},
 };
 use tenure_store::{
-    ConnectError, ErrorKind, Guarantees, LeaderRecord, LockName, StoreError, Tenancy,
+    ConnectError, ErrorKind, Finding, Guarantees, LeaderRecord, LockName, StoreError, Tenancy,
 };
 use tenure_support::sql::{
     PrunedBatch, Rows, Session, SessionConnector, SessionPool, Tables, reconnect_error,
@@ -41,7 +41,8 @@ pub(crate) async fn open_checked(
     let failed = |error| connect_error(address, &error);
     let mut connection = Connection::log_in(address).await?;
     let settings = Box::pin(set_up_and_gather(&mut connection.conn)).await.map_err(failed)?;
-    let guarantees = assess(&settings, tenancy)?;
+    let mut guarantees = assess(&settings, tenancy)?;
+    guarantees.findings.extend(address.tls_warning().map(Finding::new));
     for statement in statements {
         connection.prepare(statement).await.map_err(failed)?;
     }

@@ -32,12 +32,12 @@ impl MySqlStore {
     /// warning.
     ///
     /// The URL is `mysql://user:password@host:3306/database` or `mariadb://...`. Its options are
-    /// `ssl-mode` (`disabled`, `required` or `verify-identity`), `ssl-ca`, `ssl-cert`, `ssl-key`
-    /// and `socket`. Create the tables first with [`init`](crate::init()). The connections run on
+    /// `ssl-mode` (such as `disabled` or `verify-identity`), `ssl-ca`, `ssl-cert`, `ssl-key` and
+    /// `socket`. Create the tables first with [`init`](crate::init()). The connections run on
     /// the caller's tokio runtime.
     ///
-    /// The client library accepts no TLS provider. If the URL uses TLS and the process has no
-    /// default rustls provider, ring is installed as the default.
+    /// The client library accepts no TLS provider. If the process has no default rustls provider,
+    /// ring is installed as the default, unless TLS is disabled or the URL names a socket.
     ///
     /// # Errors
     ///

@@ -69,7 +69,7 @@ pub(crate) struct Address {
 }
 
 impl Address {
-    /// Parses a URL, and completes it from libpq's environment variables and password file.
+    /// Parses a URL, and completes it from libpq's environment variables and files.
     ///
     /// # Errors
     ///
@@ -97,7 +97,10 @@ impl Address {
         let has_ports = url.hosts().iter().all(|host| host.port().is_some());
         let ports = ports(&mut url, names.len())?;
 
-        // As in libpq, the TLS variables do not apply to Unix sockets.
+        let password = url.options().take("password").map(String::into_bytes).or(password);
+        let password = password.filter(|password| !password.is_empty());
+
+        // As in libpq, the TLS variables and files do not apply to Unix sockets.
         let sockets = names.iter().filter(|name| name.starts_with('/')).count();
         let uses_tcp = sockets < names.len();
         let tls_env = |name: &str| if uses_tcp { env(name) } else { None };
@@ -106,7 +109,7 @@ impl Address {
             environment::refuse_unless("PGREQUIREPEER", &[], env)?;
             environment::refuse_unless("PGREQUIREAUTH", &[], env)?;
         }
-        let (mode, tls) = tls_options::resolve(url.options(), &tls_env)?;
+        let (mode, tls) = tls_options::resolve(url.options(), password.is_some(), &tls_env)?;
 
         // Build the settings that all hosts share, with and without the `hostaddr` list.
         let connect_timeout = connecting::take_timeout(url.options())?;
@@ -118,8 +121,6 @@ impl Address {
         common.ssl_mode(mode);
 
         // The password comes from the URL, from `PGPASSWORD`, or else from the password file.
-        let password = url.options().take("password").map(String::into_bytes).or(password);
-        let password = password.filter(|password| !password.is_empty());
         let password = password.or_else(|| env("PGPASSWORD").map(String::into_bytes));
         let passfile = url.options().take("passfile");
         let passfile = if password.is_none() { PasswordFile::path(passfile, env) } else { None };
@@ -406,6 +407,36 @@ mod tests {
         assert_eq!(bound.config.get_channel_binding(), ChannelBinding::Require);
     }
 
+    #[cfg(unix)]
+    #[test]
+    fn the_default_root_verifies_where_libpq_would_refuse_another() {
+        let home = tempfile::tempdir().unwrap();
+        let folder = home.path().join(".postgresql");
+        let certificate = rcgen::generate_simple_self_signed(["h".to_owned()]).unwrap().cert;
+        std::fs::create_dir(&folder).unwrap();
+        std::fs::write(folder.join("root.crt"), certificate.pem()).unwrap();
+        let variable = format!("HOME={}", home.path().display());
+        for (url, mode, verify) in [
+            ("u@h/d", SslMode::Prefer, Verify::Chain),
+            ("u@h/d?sslmode=require", SslMode::Require, Verify::Chain),
+            ("u:own@h/d?sslmode=require", SslMode::Require, Verify::Chain),
+            ("u:own@h/d?sslmode=verify-ca", SslMode::Require, Verify::Chain),
+            ("u:own@h/d", SslMode::Prefer, Verify::Nothing),
+            ("u@h/d?sslrootcert=system", SslMode::Require, Verify::ChainAndName),
+            ("u@h/d?sslmode=disable", SslMode::Disable, Verify::Nothing),
+            ("u@/d?host=/run/pg", SslMode::Prefer, Verify::Nothing),
+        ] {
+            let address = with(&variable, &format!("postgres://{url}")).unwrap();
+            let resolved = (address.config.get_ssl_mode(), address.tls.verify());
+            assert_eq!(resolved, (mode, verify), "{url}");
+        }
+
+        std::fs::write(folder.join("root.crl"), "").unwrap();
+        let error = with(&variable, "postgres://u@h/d").unwrap_err().to_string();
+        assert!(error.contains("root.crl lists revoked certificates"), "{error}");
+        with(&variable, "postgres://u@h/d?sslrootcert=system").unwrap();
+    }
+
     #[test]
     fn variables_and_options_that_are_not_honoured_are_refused_by_name() {
         for variable in [
@@ -494,7 +525,7 @@ mod tests {
             ("postgres://u:secret@a:1,b:2/d?target_session_attrs=read-write", "a:1,b:2"),
             ("postgres://u@h/d?password=secret&sslmode=require", "h:5432"),
         ] {
-            let address = Address::parse(url).unwrap();
+            let address = with("", url).unwrap();
             assert_eq!(address.to_string(), shown);
             assert!(!format!("{address:?}").contains("secret"));
         }
@@ -503,7 +534,7 @@ mod tests {
     #[test]
     fn each_host_gets_its_own_config() {
         let hosts = |url| {
-            let hosts = Address::parse(url).unwrap().hosts;
+            let hosts = with("", url).unwrap().hosts;
             hosts.iter().map(|host| (host.get_hosts().len(), host.get_ports().to_vec())).collect()
         };
         let each: Vec<_> = hosts("postgres://u:secret@a:1,b/d?connect_timeout=3");
@@ -516,7 +547,7 @@ mod tests {
 
     #[test]
     fn tcp_user_timeout_has_a_default() {
-        let limit = |url| Address::parse(url).unwrap().hosts[0].get_tcp_user_timeout().copied();
+        let limit = |url| with("", url).unwrap().hosts[0].get_tcp_user_timeout().copied();
         assert_eq!(limit("postgres://h/d"), Some(Duration::from_secs(30)));
         assert_eq!(limit("postgres://h/d?tcp_user_timeout=5000"), Some(Duration::from_secs(5)));
     }
@@ -524,7 +555,7 @@ mod tests {
     #[test]
     fn ssl_modes_match_libpq() {
         let mode = |query: &str| {
-            let address = Address::parse(&format!("postgres://h/d{query}")).unwrap();
+            let address = with("", &format!("postgres://h/d{query}")).unwrap();
             (address.config.get_ssl_mode(), address.tls.verify())
         };
         assert_eq!(mode(""), (SslMode::Prefer, Verify::Nothing));
@@ -548,7 +579,7 @@ mod tests {
             "postgres://user:secret@host/d?sslcert=secret",
             "postgres://user:secret@host/d?sslmode=verify-full&sslrootcert=/secret",
         ] {
-            match Address::parse(url) {
+            match with("", url) {
                 Err(ConnectError::Invalid(text)) => {
                     assert!(!text.contains("secret") || text.contains("/secret"), "{text}");
                 }

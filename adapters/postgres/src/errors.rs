@@ -234,9 +234,9 @@ fn kind_of(state: &str) -> ErrorKind {
 /// can be told apart only by their text.
 fn no_connection(address: &Address, error: &Error) -> StoreError {
     use ErrorKind::{Authentication, Tls, Unreachable};
-    if let Some(error) =
-        handshake_failure_with_verify_ca(address, error, "sslrootcert=FILE or PGSSLROOTCERT")
-    {
+    const CA_OPTION: &str = "sslrootcert=FILE, PGSSLROOTCERT or ~/.postgresql/root.crt";
+
+    if let Some(error) = handshake_failure_with_verify_ca(address, error, CA_OPTION) {
         return error;
     }
     let text = library_text(address, error);

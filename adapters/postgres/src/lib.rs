@@ -24,6 +24,7 @@ mod session;
 mod socket;
 mod tables;
 mod tls;
+mod tls_folder;
 mod tls_options;
 mod transaction;
 mod transaction_lock;

@@ -1,4 +1,4 @@
-//! Resolves libpq's TLS options from the URL and, where the URL has none, from the environment.
+//! Resolves libpq's TLS options from the URL, or else from the environment and `~/.postgresql`.
 
 use tenure_store::{ConnectError, TlsFile, TlsFiles, UrlOptions};
 use tokio_postgres::config::SslMode;
@@ -6,11 +6,14 @@ use tokio_postgres::config::SslMode;
 use crate::{
     environment::Environment,
     tls::{Tls, Verify},
+    tls_folder::TlsFolder,
 };
 
 /// Returns whether to use TLS, and how to verify the server and identify the client.
+/// `has_password` says whether the address has its own.
 pub(crate) fn resolve(
     options: &mut UrlOptions,
+    has_password: bool,
     env: Environment<'_>,
 ) -> Result<(SslMode, Tls), ConnectError> {
     let files = TlsFiles::take(options, ["sslrootcert", "sslcert", "sslkey"]);
@@ -33,13 +36,24 @@ pub(crate) fn resolve(
     // Files from the environment are defaults for connections that use TLS.
     let is_disabled = mode.as_deref() == Some("disable");
     let env = |name: &str| if is_disabled { None } else { env(name) };
+    let variables = ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"];
+    let files = files.or(variables.map(|name| env(name).map(|path| TlsFile::new(name, path))));
     let [root, certificate, _] = files.paths();
-    let root = root.map(str::to_owned).or_else(|| env("PGSSLROOTCERT"));
-    let system = root.as_deref() == Some("system");
-    let [root_variable, certificate_variable, key_variable] =
-        ["PGSSLROOTCERT", "PGSSLCERT", "PGSSLKEY"]
-            .map(|name| env(name).map(|path| TlsFile::new(name, path)));
-    let has_identity = certificate.is_some() || certificate_variable.is_some();
+    let system = root == Some("system");
+    let names_file = root.is_some() || certificate.is_some();
+
+    // The folder's files do not turn TLS on. Unless it is required, libpq goes on in plain text
+    // if they fail, so they are left out for a login that owes nothing to libpq.
+    let is_required = match mode.as_deref() {
+        None => names_file,
+        Some(mode) => !matches!(mode, "disable" | "allow" | "prefer"),
+    };
+    let folder = TlsFolder::new(&env);
+    let verifies_as_libpq = is_required || !has_password;
+    let root = files.ca_file().or_else(|| folder.root().filter(|_| verifies_as_libpq));
+    if root.is_some() && !system && verifies_as_libpq {
+        folder.refuse_revocations()?;
+    }
 
     // Anyone can get a certificate from a public CA, so with the system's roots even `verify-ca`
     // must check the host's name.
@@ -47,7 +61,7 @@ pub(crate) fn resolve(
     let verify_if_root = if root.is_some() { verify_ca } else { Verify::Nothing };
     let (mode, verify) = match mode.as_deref() {
         Some("disable") => (SslMode::Disable, Verify::Nothing),
-        None if root.is_some() || has_identity => (SslMode::Require, verify_if_root),
+        None if is_required => (SslMode::Require, verify_if_root),
         None | Some("prefer" | "allow") => (SslMode::Prefer, verify_if_root),
         Some("require") => (SslMode::Require, verify_if_root),
         Some("verify-ca") => (SslMode::Require, verify_ca),
@@ -59,17 +73,12 @@ pub(crate) fn resolve(
         }
     };
 
-    // A client certificate in the URL takes precedence over one in the environment.
-    let identity = match (files.identity_files()?, certificate_variable, key_variable) {
-        (Some(identity), ..) => Some(identity),
-        (None, Some(certificate), Some(key)) => Some([certificate, key]),
-        (None, None, None) => None,
-        (None, ..) => {
-            let text = "a client certificate needs both PGSSLCERT and PGSSLKEY";
-            return Err(ConnectError::Invalid(text.into()));
-        }
-    };
-    let uses_root_file = !system && verify != Verify::Nothing;
-    let root = if uses_root_file { files.ca_file().or(root_variable) } else { None };
+    // The folder's certificate is a login of libpq's, like a line of its password file.
+    let default_certificate = folder.certificate().filter(|_| !has_password);
+    let has_certificate = certificate.is_some() || default_certificate.is_some();
+    let default_key = folder.key().filter(|_| has_certificate);
+    let identity = files.or([None, default_certificate, default_key]).identity_files()?;
+
+    let root = root.filter(|_| !system && verify != Verify::Nothing);
     Ok((mode, Tls::new(verify, root, identity)?))
 }

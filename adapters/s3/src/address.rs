@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use http::Uri;
 use reqsign_aws_v4::Credential;
 use rustls::ClientConfig;
-use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFiles};
+use tenure_store::{ConnectError, Rotating, StoreAddress, StoreUrl, TlsFile, TlsFiles};
 use tenure_support::{connecting, tls};
 
 use crate::settings::{PROFILE, Setting, Settings, Variables};
@@ -63,9 +63,9 @@ impl Address {
         };
 
         // The AWS files are read only if the URL leaves something to them.
+        let variables = variables.with(PROFILE, profile.as_deref());
         let settings = if endpoint.is_none() || region.is_none() {
-            let variables = variables.with(PROFILE, profile.as_deref());
-            Some(Settings::read(variables).map_err(invalid_settings)?)
+            Some(Settings::read(variables.clone()).map_err(invalid_settings)?)
         } else {
             None
         };
@@ -98,7 +98,8 @@ impl Address {
         }
 
         let tls = if is_secure {
-            Some(rotating_tls(&files)?)
+            let ca = if credentials.is_none() { ca_bundle(variables) } else { None };
+            Some(rotating_tls(&files.or([ca, None, None]))?)
         } else {
             files.refuse_without_tls("use an https:// endpoint")?;
             None
@@ -201,6 +202,18 @@ fn invalid_settings(cause: String) -> ConnectError {
 
 fn invalid(cause: &str) -> ConnectError {
     ConnectError::invalid_url("S3", cause, EXPECTED)
+}
+
+/// Returns the CA file that goes with the credentials of the AWS tools.
+fn ca_bundle(variables: Variables) -> Option<TlsFile> {
+    if let Some(path) = variables.get("AWS_CA_BUNDLE") {
+        return Some(TlsFile::new("AWS_CA_BUNDLE", path));
+    }
+
+    // Malformed files give no credentials either, and are reported if those are needed.
+    let settings = Settings::read(variables).ok()?;
+    let Setting { key, value, origin } = settings.get("ca_bundle")?;
+    (!value.is_empty()).then(|| TlsFile::new(format!("`{key}` in {origin}"), value))
 }
 
 fn rotating_tls(files: &TlsFiles) -> Result<Rotating<Arc<ClientConfig>>, ConnectError> {

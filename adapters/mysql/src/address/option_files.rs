@@ -1,4 +1,4 @@
-//! Reads the user and password from the option files of the `mysql` client, such as `~/.my.cnf`.
+//! Reads the login and the TLS settings from the `mysql` client's option files, such as `~/.my.cnf`.
 
 use std::{
     fs, io,
@@ -6,6 +6,8 @@ use std::{
 };
 
 use tenure_store::FileText;
+
+use super::listed_tls::ListedTls;
 
 /// Looks up a variable. An empty one counts as unset.
 pub(super) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -34,6 +36,7 @@ pub(super) struct OptionFiles {
 pub(super) struct Login {
     pub(super) user: Option<String>,
     pub(super) password: Option<String>,
+    pub(super) tls: ListedTls,
     /// The file and line of the password.
     origin: Option<String>,
     /// What was skipped, and why. It is no error, since the login may not need these files.
@@ -123,10 +126,12 @@ impl OptionFiles {
                 }
             } else if let Some(header) = line.strip_prefix('[') {
                 applies = header.split_once(']').map(|(group, _)| self.has_group(group.trim()));
-            } else if applies == Some(true)
-                && let Some((name, text)) = without_comment(line).split_once('=')
-            {
-                login.set(name.trim(), value(text), &origin);
+            } else if applies == Some(true) {
+                let option = without_comment(line);
+                match option.split_once('=') {
+                    Some((name, text)) => login.set(name, Some(value(text)), &origin),
+                    None => login.set(option, None, &origin),
+                }
             }
             if applies.is_none() && !line.starts_with('!') {
                 login.skipped.push(format!("{origin}: expected a group, such as [client]"));
@@ -148,15 +153,20 @@ impl Login {
         self.user.is_none() || self.user.as_deref() == user
     }
 
-    /// Records an option if it is the user or the password. MariaDB accepts any unambiguous start
-    /// of an option's name, and MySQL has the alias `password1`.
-    fn set(&mut self, name: &str, value: String, origin: &str) {
-        let name = name.to_ascii_lowercase().replace('_', "-");
+    /// Records an option if it is the user, the password or about TLS. MariaDB accepts any
+    /// unambiguous start of an option's name, and MySQL has the alias `password1`.
+    fn set(&mut self, name: &str, value: Option<String>, origin: &str) {
+        let name = name.trim().to_ascii_lowercase().replace('_', "-");
         let name = name.trim_start_matches("loose-");
         if name.starts_with("us") && "user".starts_with(name) {
-            self.user = Some(value);
+            self.user = value.or(self.user.take());
         } else if name.starts_with("pas") && "password1".starts_with(name) {
-            self.set_password(value, origin);
+            // Without a value, the client would prompt for it.
+            if let Some(password) = value {
+                self.set_password(password, origin);
+            }
+        } else {
+            self.tls.set(name, value, origin);
         }
     }
 

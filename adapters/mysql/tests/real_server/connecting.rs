@@ -64,6 +64,24 @@ async fn a_server_without_tls_is_a_tls_error() {
     assert!(error.to_string().contains("does not offer TLS"), "{error}");
 }
 
+#[tokio::test]
+async fn by_default_only_the_first_connection_asks_a_server_without_tls_for_it() {
+    let database = Database::new().await;
+    let connections = async |query: &str| {
+        let proxy = Proxy::start(database.port()).await.unwrap();
+        let url = format!("{}?connect_timeout=60{query}", database.url_at(proxy.port()));
+        let store = MySqlStore::connect(&url).await.unwrap();
+        let before = proxy.connections();
+        proxy.cut();
+        in_time(async { while store.inspect(&name("a")).await.is_err() {} }).await;
+        proxy.connections() - before
+    };
+
+    // A slow machine adds connections, so one low count is the proof.
+    in_time(async { while connections("").await != 1 {} }).await;
+    assert!(connections("&ssl-mode=preferred").await >= 2);
+}
+
 /// Returns the URL of the default database on a test's own server.
 fn server_url(server: &Server) -> String {
     url(server.port(), "mysql")
@@ -287,10 +305,11 @@ async fn the_documented_privileges_are_sufficient() {
         execute(&store, &lock, request).await.unwrap();
         execute(&get_lock, &lock, request).await.unwrap();
     }
-    let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
-    execute(&store, &lock, acquire(2)).await.unwrap();
+    let held = acquired(&store, &lock, 2).await;
     execute(&get_lock, &lock, acquire(2)).await.unwrap();
-    for leaders in [store.leaders().unwrap(), get_lock.leaders().unwrap()] {
+    for (leaders, token) in [(store.leaders(), held), (get_lock.leaders(), token(2))] {
+        let leaders = leaders.unwrap();
+        let leader = Leader { nonce: nonce(2), token, edition: 1 };
         leaders.proclaim(&lock, leader, b"here").await.unwrap();
         assert_eq!(leaders.look(&lock).await.unwrap().unwrap().leader, leader);
     }
@@ -349,7 +368,8 @@ async fn tls_and_login_follow_the_address() {
     let error = connect("app:hunter3", "127.0.0.1", "").await.unwrap_err();
     assert!(error.contains("user and password") && !error.contains("hunter3"), "{error}");
 
-    connect("private", "127.0.0.1", "").await.unwrap_err();
+    connect("private", "127.0.0.1", "ssl-mode=disabled").await.unwrap_err();
+    connect("private", "127.0.0.1", "").await.unwrap();
     connect("private", "127.0.0.1", "ssl-mode=required").await.unwrap();
     let verified = format!("ssl-mode=verify-identity&ssl-ca={root}");
     connect("private", "localhost", &verified).await.unwrap();

@@ -34,6 +34,14 @@ impl TlsFiles {
         Self { names, ca, cert, key }
     }
 
+    /// Takes each file that is still missing from `defaults`, which are in the order of the names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or(self, defaults: [Option<TlsFile>; 3]) -> Self {
+        let [ca, cert, key] = defaults;
+        Self { ca: self.ca.or(ca), cert: self.cert.or(cert), key: self.key.or(key), ..self }
+    }
+
     /// Returns the name of the first of the three options that the address gives.
     #[must_use]
     pub fn first_given(&self) -> Option<&'static str> {
@@ -85,8 +93,9 @@ impl TlsFiles {
         match (&self.cert, &self.key) {
             (Some(cert), Some(key)) => Ok(Some([cert.clone(), key.clone()])),
             (None, None) => Ok(None),
-            (Some(_), None) | (None, Some(_)) => Err(ConnectError::Invalid(format!(
-                "a client certificate needs both {cert_name}=FILE and {key_name}=FILE"
+            (Some(only), None) | (None, Some(only)) => Err(ConnectError::Invalid(format!(
+                "a client certificate needs both {cert_name}=FILE and {key_name}=FILE, but there \
+                 is only {only}"
             ))),
         }
     }

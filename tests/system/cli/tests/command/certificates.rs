@@ -158,6 +158,29 @@ fn kubernetes_azure_and_sql_server_accept_each_form() {
 }
 
 #[test]
+fn a_login_of_etcdctl_or_the_aws_tools_comes_with_their_ca() {
+    let fixture = Fixture::new();
+    let keys = "aws_access_key_id = u\naws_secret_access_key = pw0";
+    let config = format!("[default]\n{keys}\n[profile own]\n{keys}\nca_bundle = ca.pem");
+    succeed(&mut fixture.home.shell(&format!("mkdir .aws; echo '{config}' >.aws/config")));
+    // etcd's client sends no request in any case, because the server does not offer HTTP/2.
+    let distrusts =
+        |store: &str| fixture.connect(".", store).is_err_and(|it| it.contains("no trusted CA"));
+
+    let etcd = "ETCDCTL_USER=u:pw0 TENURE_STORE=etcds://HOST";
+    let s3 = "TENURE_STORE='s3://locks?endpoint=https://HOST&region=r'";
+    for (store, setting) in
+        [(etcd, "ETCDCTL_CACERT=ca.pem"), (s3, "AWS_CA_BUNDLE=ca.pem"), (s3, "AWS_PROFILE=own")]
+    {
+        assert!(distrusts(store), "{store}");
+        assert!(!distrusts(&format!("{setting} {store}")), "{setting}");
+
+        let own_login = format!("{setting} {}", store.replacen("://", "://u:pw0@", 1));
+        assert!(distrusts(&own_login), "{own_login}");
+    }
+}
+
+#[test]
 fn the_reader_refuses_nothing_that_a_client_can_do_without() {
     let fixture = Fixture::new();
     fixture

@@ -40,5 +40,6 @@ mod sqlserver;
 mod stores;
 mod supabase;
 mod terminal;
+mod tls_defaults;
 mod warnings;
 mod writers;

@@ -35,7 +35,8 @@ async fn keeps_the_lock_while_it_stops(scheme: &'static str, server: Server, lim
     let test = move || {
         let home = Home::new();
         let direct = initialised(&home, scheme, &server);
-        let store = url(scheme, &[proxy.port()]);
+        // The proxy must be able to read the requests.
+        let store = url(scheme, &[proxy.port()]) + "?ssl=false";
         let options = ["run", "--ttl", "1h", "--grace", "10m", "--store", &store, "n", "-c"];
         let job = "trap 'echo TERM' TERM; echo up; while :; do sleep 0.1; done";
         let mut run = home.start(options.iter().chain(&[job]));
