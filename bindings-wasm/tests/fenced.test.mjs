@@ -23,6 +23,7 @@ import { blocksOf, evaluate } from "./fenced/guide.mjs";
 
 const limit = { timeout: 120_000 };
 const installed = (name, address) => admin(`SELECT token FROM tenure_v1_fence WHERE name = '${name}'`, address);
+const granted = (name) => admin(`SELECT token FROM tenure_v1_lease WHERE name = '${name}'`);
 
 const open = (t, kind = "pg", address = url) => openClient(t, kind, address).db;
 
@@ -60,11 +61,11 @@ test("each kind of lease chooses its fences", limit, async (t) => {
 
   await locks.requestAll(["multi b", "multi a"], async (leases) => {
     const tokens = await leases.fenced(pool, () => Promise.all([installed("multi a"), installed("multi b")]));
-    assert.deepEqual(tokens, ["1", "1"]);
+    assert.deepEqual(tokens, [await granted("multi a"), await granted("multi b")]);
   });
   await new Election(store, "leader").campaign("me", (leader) => leader.fenced(pool, () => {}));
   await locks.request("job", { atLeast: 60_000 }, (turn) => turn.fenced(pool, () => {}));
-  assert.deepEqual([await installed("leader"), await installed("job")], ["1", "1"]);
+  assert.deepEqual([await installed("leader"), await installed("job")], [await granted("leader"), await granted("job")]);
 
   const refusesReader = (lease) => assert.rejects(lease.fenced(pool, never), { name: "TypeError", message: /reader/ });
   await locks.request("read", { mode: "shared" }, refusesReader);

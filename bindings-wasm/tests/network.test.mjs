@@ -286,10 +286,13 @@ describe("a silent connection", { concurrency: true }, () => {
     const [pool, warnings] = [poolOver(await linkTo(t, database.port), { max: 1 }), []];
     const store = postgres(pool, { onWarning: (text) => warnings.push(text) });
     await take(store, "unsent");
+    // Ahead of the clock, each grant adds exactly 1.
+    const ahead = 2n ** 60n;
+    await pool.query("UPDATE tenure_v1_lease SET token = $1 WHERE name = 'unsent'", [ahead]);
     const borrowed = (await pool.connect()).on("error", ignore);
     await assert.rejects(ask(store, "unsent", 50), { failure: { kind: "notSent" } });
     borrowed.release();
-    assert.equal(await take(store, "unsent", { ifAvailable: true }), 2n);
+    assert.equal(await take(store, "unsent", { ifAvailable: true }), ahead + 1n);
     assert.match(warnings.at(-1), /connectionTimeoutMillis/);
   });
 

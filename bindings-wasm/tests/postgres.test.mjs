@@ -31,6 +31,12 @@ async function connect(t) {
   return client;
 }
 
+/** Reads a lock's last token from the lease table. */
+async function lastToken(t, name) {
+  const { rows } = await pool(t).query("SELECT token FROM tenure_v1_lease WHERE name = $1", [name]);
+  return BigInt(rows[0].token);
+}
+
 const setup = new pg.Client(url);
 await setup.connect();
 await postgres(setup).init();
@@ -44,9 +50,9 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
     assert.match(message, /init\(\).*does not exist/);
     await Promise.all([1, 2, 3].map(() => postgres(own).init()));
-    assert.equal(await take(own, "a"), 1n);
+    const first = await take(own, "a");
     await postgres(own).init();
-    assert.equal(await take(own, "a"), 2n);
+    assert.ok((await take(own, "a")) > first);
   });
 
   test("each refusal has its kind and code, and no password", limit, async (t) => {
@@ -86,7 +92,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
   test("a pool may be behind a Proxy", limit, async (t) => {
     const own = pool(t);
     const lazy = new Proxy({}, { get: (_, key) => own[key]?.bind?.(own) ?? own[key] });
-    assert.equal(await take(lazy, "lazy", { signal: AbortSignal.timeout(20_000), onError() {} }), 1n);
+    assert.ok(await take(lazy, "lazy", { signal: AbortSignal.timeout(20_000), onError() {} }));
   });
 
   test("the server's settings are checked", limit, async (t) => {
@@ -132,12 +138,13 @@ describe("PostgreSQL", { concurrency: true }, () => {
     const [client, errors] = [await connect(t), []];
     const locks = new LockManager(postgres(client, quiet), { onError: (error) => errors.push(error) });
     const lease = await locks.acquire("outside");
+    const { token } = lease;
     await client.query("BEGIN");
     assert.match((await refusal(client)).message, /inside a transaction/);
     assert.equal(await lease.release(), false);
     await client.query("ROLLBACK");
     // The release is repeated, and was not rolled back.
-    assert.equal(await take(pool(t), "outside", { signal: AbortSignal.timeout(20_000) }), 2n);
+    assert.ok((await take(pool(t), "outside", { signal: AbortSignal.timeout(20_000) })) > token);
     assert.match(errors[0].message, /inside a transaction/);
   });
 
@@ -150,7 +157,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
       WHERE application_name = 'small' AND locktype = 'advisory' AND mode = 'ShareLock'`;
     await until(async () => (await own.query(`SELECT pg_terminate_backend(pid) ${listener}`)).rowCount === 1);
     await lease.release();
-    assert.equal(await next, 2n);
+    assert.equal(await next, await lastToken(t, "small"));
   });
 
   test("a proxy that caches reads answers no request", limit, async (t) => {
@@ -213,7 +220,7 @@ describe("postgres.js", { concurrency: true }, () => {
     assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
     const store = postgres(sql, { onWarning: (text) => warnings.push(text) });
     await Promise.all([store.init(), store.init()]);
-    assert.equal(await new LockManager(store).request("a", (lease) => lease.token), 1n);
+    assert.ok(await new LockManager(store).request("a", (lease) => lease.token));
     assert.match(`${warnings}`, /^[^,]*fsync is off/);
   });
 
@@ -239,9 +246,10 @@ describe("postgres.js", { concurrency: true }, () => {
     const transform = { value: { from: () => "changed" } };
     const sql = open(t, url, { transform, prepare: false, connection: { bytea_output: "escape" } });
     const election = new Election(postgres(sql, quiet), "transformed");
-    await election.campaign("a\\ü\n", ({ token }) =>
-      until(async () => (await election.leader())?.value === "a\\ü\n" && token === 1n),
-    );
+    await election.campaign("a\\ü\n", async ({ token }) => {
+      assert.equal(token, await lastToken(t, "transformed"));
+      await until(async () => (await election.leader())?.value === "a\\ü\n");
+    });
   });
 
   test("a fence checks writers in sql.begin, and readers", limit, async (t) => {

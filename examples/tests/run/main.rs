@@ -49,7 +49,7 @@ fn migrations_run_once_and_a_fence_rejects_a_stale_holder() -> Result<()> {
     };
     assert_eq!(write("7", &database)?, "the balance of account 7 is 110");
     assert_eq!(write("7", &database)?, "the balance of account 7 is 121");
-    // Its lock is at a lower token than account 7's.
+    // Another account has its own lock and fence.
     assert_eq!(write("8", &database)?, "the balance of account 8 is 110");
     // A new store starts again at token 1, which is stale.
     let forgetful = format!("file://{}", other.path().display());
