@@ -65,7 +65,10 @@ test("each kind of lease chooses its fences", limit, async (t) => {
   });
   await new Election(store, "leader").campaign("me", (leader) => leader.fenced(pool, () => {}));
   await locks.request("job", { atLeast: 60_000 }, (turn) => turn.fenced(pool, () => {}));
-  assert.deepEqual([await installed("leader"), await installed("job")], [await granted("leader"), await granted("job")]);
+  assert.deepEqual(
+    [await installed("leader"), await installed("job")],
+    [await granted("leader"), await granted("job")],
+  );
 
   const refusesReader = (lease) => assert.rejects(lease.fenced(pool, never), { name: "TypeError", message: /reader/ });
   await locks.request("read", { mode: "shared" }, refusesReader);
