@@ -36,9 +36,8 @@ impl ListedTls {
     /// Records an option if it is about TLS. `name` is in lower case, with hyphens.
     pub(super) fn set(&mut self, name: &str, value: Option<String>, origin: &str) {
         let negated = ["skip-", "disable-"].iter().find_map(|prefix| name.strip_prefix(prefix));
-        let Some(name) = full_name(negated.or(name.strip_prefix("enable-")).unwrap_or(name)) else {
-            return;
-        };
+        let start = negated.or_else(|| name.strip_prefix("enable-")).unwrap_or(name);
+        let Some(name) = full_name(start) else { return };
 
         let value = if matches!(name, "ssl" | "ssl-verify-server-cert") {
             let is_on = value.is_none_or(|value| !is_false(&value)) != negated.is_some();

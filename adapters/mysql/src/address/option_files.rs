@@ -159,7 +159,7 @@ impl Login {
         let name = name.trim().to_ascii_lowercase().replace('_', "-");
         let name = name.trim_start_matches("loose-");
         if name.starts_with("us") && "user".starts_with(name) {
-            self.user = value.or(self.user.take());
+            self.user = value.or_else(|| self.user.take());
         } else if name.starts_with("pas") && "password1".starts_with(name) {
             // Without a value, the client would prompt for it.
             if let Some(password) = value {

@@ -24,6 +24,7 @@ fn home_with_certificates() -> Home {
 }
 
 /// Runs the shell line `set_up` and then `tenure`, and returns its messages, as an error if it fails.
+#[expect(clippy::unwrap_in_result, reason = "a failed set-up is no refusal")]
 fn outcome(home: &Home, set_up: &str, arguments: &str) -> Result<String, String> {
     succeed(&mut home.shell(&format!("set -e; umask 077; {set_up}")));
     let output = home.shell(&format!("tenure {arguments}")).output().unwrap();
