@@ -13,7 +13,7 @@ use serde_json::Value;
 use tempfile::NamedTempFile;
 
 /// Prints the token or the read token, then runs until standard input is closed.
-const JOB: [&str; 4] = ["--", "sh", "-c", "echo $TENURE_TOKEN$TENURE_READ_TOKEN; exec cat"];
+const JOB: [&str; 4] = ["--", "sh", "-c", "echo ${TENURE_TOKEN:-$TENURE_READ_TOKEN}; exec cat"];
 
 /// A build of the command, pointed at a store.
 #[derive(Clone, Debug)]

@@ -129,18 +129,22 @@ fn a_permit_needs_its_slot_where_tokens_are_counted_for_each_name() {
         assert!(tenure(&format!("tenure store init '{url}'")).status.success());
         let _holder =
             home.hold(&["--store", &url, "--ttl", "1h", "--limit", "1", "--slots-only", "it's"]);
+        let status = stdout(&tenure(&format!("tenure status --store '{url}' \"it's\"")));
+        let (_, rest) = status.split_once(", token ").expect(&status);
+        let (token, _) = rest.split_once(')').expect(&status);
 
         // Without `--slot`, `break` is refused.
         for line in [
-            format!("TENURE_STORE='{url}' tenure break \"it's\" --token 1"),
-            format!("tenure break --store '{url}' \"it's\" --token 1"),
+            format!("TENURE_STORE='{url}' tenure break \"it's\" --token {token}"),
+            format!("tenure break --store '{url}' \"it's\" --token {token}"),
         ] {
             let refused = tenure(&line);
             assert_eq!(refused.status.code(), Some(exit::USAGE), "{store}: {}", stderr(&refused));
         }
 
         // The command that the refusal suggests works, even for a name with a quote.
-        let message = stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token 1")));
+        let message =
+            stderr(&tenure(&format!("tenure break --store '{url}' \"it's\" --token {token}")));
         let command = &message[message.find("tenure break").unwrap()..];
         let freed = tenure(command);
         assert!(stdout(&freed).starts_with("freed"), "{command}: {}", stderr(&freed));
