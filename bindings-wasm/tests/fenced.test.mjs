@@ -23,6 +23,7 @@ import { blocksOf, evaluate } from "./fenced/guide.mjs";
 
 const limit = { timeout: 120_000 };
 const installed = (name, address) => admin(`SELECT token FROM tenure_v1_fence WHERE name = '${name}'`, address);
+const granted = (name) => admin(`SELECT token FROM tenure_v1_lease WHERE name = '${name}'`);
 
 const open = (t, kind = "pg", address = url) => openClient(t, kind, address).db;
 
@@ -60,11 +61,14 @@ test("each kind of lease chooses its fences", limit, async (t) => {
 
   await locks.requestAll(["multi b", "multi a"], async (leases) => {
     const tokens = await leases.fenced(pool, () => Promise.all([installed("multi a"), installed("multi b")]));
-    assert.deepEqual(tokens, ["1", "1"]);
+    assert.deepEqual(tokens, [await granted("multi a"), await granted("multi b")]);
   });
   await new Election(store, "leader").campaign("me", (leader) => leader.fenced(pool, () => {}));
   await locks.request("job", { atLeast: 60_000 }, (turn) => turn.fenced(pool, () => {}));
-  assert.deepEqual([await installed("leader"), await installed("job")], ["1", "1"]);
+  assert.deepEqual(
+    [await installed("leader"), await installed("job")],
+    [await granted("leader"), await granted("job")],
+  );
 
   const refusesReader = (lease) => assert.rejects(lease.fenced(pool, never), { name: "TypeError", message: /reader/ });
   await locks.request("read", { mode: "shared" }, refusesReader);
@@ -182,6 +186,15 @@ test("bad arguments name their cause", limit, async (t) => {
   const bare = poolOf(`${url}?options=-c%20search_path%3Dnowhere`);
   t.after(() => bare.end());
   await assert.rejects(lease.fenced(bare, never), { kind: "not_initialised", code: "42P01", message: /store init/ });
+});
+
+test("a role without rights on the fence is told the GRANT", limit, async (t) => {
+  const lease = await (await counter(t)).holder(1);
+  // This built-in role has no rights on any table of Tenure.
+  const denied = poolOf(`${url}?options=-c%20role%3Dpg_monitor`);
+  t.after(() => denied.end());
+  const message = /GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence/;
+  await assert.rejects(lease.fenced(denied, never), { kind: "permission", code: "42501", message });
 });
 
 test("a client of another database, or Neon's HTTP function, is told what to pass", limit, async (t) => {

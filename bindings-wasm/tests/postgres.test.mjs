@@ -9,6 +9,7 @@ import { LockManager, PostgresFence, postgres } from "tenure";
 import { Election } from "tenure/election";
 
 import { quiet, until } from "./behaviour/helpers.mjs";
+import { site } from "./behaviour/take-over.mjs";
 import { freePort, startPostgres } from "./servers.mjs";
 
 const limit = { timeout: 60_000 };
@@ -30,6 +31,12 @@ async function connect(t) {
   return client;
 }
 
+/** Reads a lock's last token from the lease table. */
+async function lastToken(t, name) {
+  const { rows } = await pool(t).query("SELECT token FROM tenure_v1_lease WHERE name = $1", [name]);
+  return BigInt(rows[0].token);
+}
+
 const setup = new pg.Client(url);
 await setup.connect();
 await postgres(setup).init();
@@ -43,9 +50,9 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
     assert.match(message, /init\(\).*does not exist/);
     await Promise.all([1, 2, 3].map(() => postgres(own).init()));
-    assert.equal(await take(own, "a"), 1n);
+    const first = await take(own, "a");
     await postgres(own).init();
-    assert.equal(await take(own, "a"), 2n);
+    assert.ok((await take(own, "a")) > first);
   });
 
   test("each refusal has its kind and code, and no password", limit, async (t) => {
@@ -85,7 +92,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
   test("a pool may be behind a Proxy", limit, async (t) => {
     const own = pool(t);
     const lazy = new Proxy({}, { get: (_, key) => own[key]?.bind?.(own) ?? own[key] });
-    assert.equal(await take(lazy, "lazy", { signal: AbortSignal.timeout(20_000), onError() {} }), 1n);
+    assert.ok(await take(lazy, "lazy", { signal: AbortSignal.timeout(20_000), onError() {} }));
   });
 
   test("the server's settings are checked", limit, async (t) => {
@@ -97,30 +104,47 @@ describe("PostgreSQL", { concurrency: true }, () => {
     assert.equal((await refusal(standby)).kind, "unsafe_settings");
   });
 
-  test("init keeps Supabase's visitors out, and the check warns of its other role", limit, async (t) => {
+  test("init keeps Supabase's roles out, but leaves a deliberate grant, of which the check warns", limit, async (t) => {
     const [client, warnings] = [await connect(t), []];
     await client.query(`CREATE ROLE anon; CREATE ROLE authenticated; CREATE SCHEMA hosted; SET search_path = hosted;
       GRANT USAGE ON SCHEMA hosted TO anon, authenticated;
       ALTER DEFAULT PRIVILEGES IN SCHEMA hosted GRANT ALL ON TABLES TO anon, authenticated`);
     const store = postgres(client, { onWarning: (text) => warnings.push(text) });
     await store.init();
+    await client.query(`GRANT ALL ON tenure_v1_lease TO authenticated;
+      GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO authenticated`);
+    await store.init();
     await new LockManager(store).request("hosted", () => {});
 
     const aboutRoles = warnings.filter((text) => text.startsWith("the role"));
     assert.equal(aboutRoles.length, 1, `${warnings}`);
-    assert.match(aboutRoles[0], /: REVOKE ALL ON hosted\.tenure_v1_fence, .* FROM authenticated;$/);
+    assert.match(aboutRoles[0], /: REVOKE ALL ON hosted\.tenure_v1_fence FROM authenticated;$/);
+  });
+
+  test("a forced take-over's token is the server's time, and its repeat gets the same", limit, async (t) => {
+    const client = await connect(t);
+    const store = postgres(client, quiet);
+    await store.init();
+    const app = site(store, "taken over");
+    const seen = await app.edit("Alice");
+
+    const { rows } = await client.query("SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint AS now");
+    const { token } = await app.takeOver("Bob", seen);
+    assert.ok(BigInt(token) >= BigInt(rows[0].now), `${token} is before ${rows[0].now}`);
+    assert.equal((await app.takeOver("Bob", seen)).token, token);
   });
 
   test("no request joins the application's transaction", limit, async (t) => {
     const [client, errors] = [await connect(t), []];
     const locks = new LockManager(postgres(client, quiet), { onError: (error) => errors.push(error) });
     const lease = await locks.acquire("outside");
+    const { token } = lease;
     await client.query("BEGIN");
     assert.match((await refusal(client)).message, /inside a transaction/);
     assert.equal(await lease.release(), false);
     await client.query("ROLLBACK");
     // The release is repeated, and was not rolled back.
-    assert.equal(await take(pool(t), "outside", { signal: AbortSignal.timeout(20_000) }), 2n);
+    assert.ok((await take(pool(t), "outside", { signal: AbortSignal.timeout(20_000) })) > token);
     assert.match(errors[0].message, /inside a transaction/);
   });
 
@@ -133,7 +157,7 @@ describe("PostgreSQL", { concurrency: true }, () => {
       WHERE application_name = 'small' AND locktype = 'advisory' AND mode = 'ShareLock'`;
     await until(async () => (await own.query(`SELECT pg_terminate_backend(pid) ${listener}`)).rowCount === 1);
     await lease.release();
-    assert.equal(await next, 2n);
+    assert.equal(await next, await lastToken(t, "small"));
   });
 
   test("a proxy that caches reads answers no request", limit, async (t) => {
@@ -196,7 +220,7 @@ describe("postgres.js", { concurrency: true }, () => {
     assert.deepEqual([kind, code], ["not_initialised", "42P01"]);
     const store = postgres(sql, { onWarning: (text) => warnings.push(text) });
     await Promise.all([store.init(), store.init()]);
-    assert.equal(await new LockManager(store).request("a", (lease) => lease.token), 1n);
+    assert.ok(await new LockManager(store).request("a", (lease) => lease.token));
     assert.match(`${warnings}`, /^[^,]*fsync is off/);
   });
 
@@ -222,9 +246,10 @@ describe("postgres.js", { concurrency: true }, () => {
     const transform = { value: { from: () => "changed" } };
     const sql = open(t, url, { transform, prepare: false, connection: { bytea_output: "escape" } });
     const election = new Election(postgres(sql, quiet), "transformed");
-    await election.campaign("a\\ü\n", ({ token }) =>
-      until(async () => (await election.leader())?.value === "a\\ü\n" && token === 1n),
-    );
+    await election.campaign("a\\ü\n", async ({ token }) => {
+      assert.equal(token, await lastToken(t, "transformed"));
+      await until(async () => (await election.leader())?.value === "a\\ü\n");
+    });
   });
 
   test("a fence checks writers in sql.begin, and readers", limit, async (t) => {

@@ -115,7 +115,7 @@ async fn refused_for_now(store: &impl Store) {
 async fn requests_to_a_demoted_server_share_a_session() {
     let mut server = postgres::start(&[]).unwrap();
     init(&server_url(&server)).await.unwrap();
-    let proxy = Proxy::start(server.port()).await.unwrap();
+    let proxy = Proxy::start_as_nat(server.port()).await.unwrap();
     let store = PostgresStore::connect(&url(proxy.port(), "postgres")).await.unwrap();
     execute(&store, &name("a"), RequestKind::Watch { nonce: nonce(1) }).await.unwrap();
 
@@ -144,7 +144,7 @@ async fn a_silent_host_does_not_block_the_next_host() {
 #[tokio::test]
 async fn the_host_that_answered_last_is_tried_first() {
     let database = Database::new().await;
-    let first = Proxy::start(database.port()).await.unwrap();
+    let first = Proxy::start_as_nat(database.port()).await.unwrap();
     first.swallow(true);
     let url = url_of_two(first.port(), database.port(), database.name());
     PostgresStore::connect(&url).await.unwrap();
@@ -247,7 +247,7 @@ async fn the_lease_table_works_behind_a_pooler_without_wake_ups() {
         let store = PostgresStore::connect(&database.url_at(pool.port())).await.unwrap();
         assert_eq!(store.profile().waiting, Waiting::Poll);
         assert!(store.guarantees().findings[0].text.contains("pooler"));
-        assert_eq!(execute(&store, &lock, acquire(1)).await.unwrap(), granted(1, 1));
+        acquired(&store, &lock, 1).await;
         assert_eq!(execute(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
         assert_eq!(execute(&store, &lock, release(1)).await.unwrap(), Reply::Released);
         store.install(b"orders", token(1)).await.unwrap();
@@ -279,8 +279,7 @@ async fn the_documented_privileges_are_sufficient() {
         execute(&store, &lock, request).await.unwrap();
         execute(&advisory, &lock, request).await.unwrap();
     }
-    let leader = Leader { nonce: nonce(2), token: token(2), edition: 1 };
-    execute(&store, &lock, acquire(2)).await.unwrap();
+    let leader = Leader { nonce: nonce(2), token: acquired(&store, &lock, 2).await, edition: 1 };
     store.proclaim(&lock, leader, b"here").await.unwrap();
     assert_eq!(store.look(&lock).await.unwrap().unwrap().leader, leader);
     let leader = Leader { token: held(2, execute(&advisory, &lock, acquire(2)).await), ..leader };
