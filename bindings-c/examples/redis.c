@@ -91,7 +91,7 @@ int main(int argc, char **argv)
     }
     if (getentropy(entropy, sizeof entropy) != 0)
         return 2;
-    /* The last arguments are the user, the password, the database, the key prefix and clock tokens. */
+    /* The last arguments are the user, the password, the database, the key prefix and an unused flag. */
     error = tenure_redis_lock_init(&lock, argv[2], strlen(argv[2]), ttl, grace, "", 0, "", 0, 0, "", 0, 0);
     if (!error)
         error = tenure_redis_lock_acquire(&lock, now(), entropy, TENURE_NEVER);

@@ -461,7 +461,8 @@ typedef struct {
 // checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
 // Your program supplies a socket, a clock and random bytes.
 //
-// Its functions take only numbers and byte buffers. A cluster is refused.
+// Its functions take only numbers and byte buffers. A cluster is refused. Except in firmware, it holds
+// acquires back after the server has restarted, until the uptime reaches their TTL or 30 s.
 typedef struct {
     uint64_t opaque[384];
 } tenure_redis_lock;
@@ -794,8 +795,9 @@ size_t tenure_redis_lock_size(void);
 // Initialises a lock, and copies the texts into it. `ttl` and `grace` are as in tenure_config, so a
 // `grace` of TENURE_NEVER is the default. Each later argument may be 0 or NULL.
 //
-// An empty `user` is `default`. `prefix` and `clock_tokens` (0 or 1) are the address options `prefix`
-// and `tokens=clock`. They and `database` must be the same for all clients of the lock.
+// An empty `user` is `default`. `prefix` is the address option of that name. It and `database` must be
+// the same for all clients of the lock. `clock_tokens` (0 or 1) has no effect: tokens follow the server's
+// clock unless you call tenure_redis_lock_set_counter_tokens().
 //
 // Returns TENURE_ERROR_NAME if the name is empty or reserved, the prefix is invalid, or both together
 // exceed 192 bytes, and TENURE_ERROR_LENGTH if the user or the password exceeds 256.
@@ -846,6 +848,22 @@ tenure_result tenure_redis_lock_set_poll_pause(tenure_redis_lock *lock,
 // Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
 tenure_result tenure_redis_lock_set_wake_ups(tenure_redis_lock *lock,
                                              uint32_t enabled);
+
+// Sets whether tokens count from 1 (1), like `tokens=counter` in an address, or are raised to the
+// server's time in microseconds (0, the default). Counted tokens go back if the server loses data, and
+// stay small only if every client of the database and the prefix counts.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+tenure_result tenure_redis_lock_set_counter_tokens(tenure_redis_lock *lock,
+                                                   uint32_t enabled);
+
+// Sets whether to accept a server that evicts held locks (1), like `allow_eviction=true` in an address.
+// A lock can then have two holders. With 0, the default, acquires are denied on a server that has a
+// `maxmemory-policy` of `volatile-*` and a memory limit. `allkeys-*` is refused in any case.
+//
+// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+tenure_result tenure_redis_lock_set_allow_eviction(tenure_redis_lock *lock,
+                                                   uint32_t enabled);
 
 // Replaces the password for later connections, at any time. It may have any length, as a cloud's
 // login token needs. A handshake in progress starts again, and a connection that is ready stays.
@@ -1150,7 +1168,8 @@ tenure_result tenure_period_record_name(const char *lock,
                                         size_t *length);
 
 // Encodes a request as a Redis command. `lock` is the name of a key. The server must be
-// standalone; Redis Cluster is not supported.
+// standalone; Redis Cluster is not supported. A grant's token is raised to the server's time in
+// microseconds, so it needs 64 bits.
 //
 // A command takes at most 2000 bytes plus twice the length of the name. With
 // TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. A `length` of 0 means that there
@@ -1161,6 +1180,15 @@ tenure_result tenure_redis_encode(const tenure_request *request,
                                   uint8_t *buffer,
                                   size_t capacity,
                                   size_t *length);
+
+// Like tenure_redis_encode(), but tokens count from 1, like `tokens=counter` in an address. They go
+// back if the server loses data, and stay small only if every client of the database counts.
+tenure_result tenure_redis_encode_with_counter_tokens(const tenure_request *request,
+                                                      const char *lock,
+                                                      size_t lock_length,
+                                                      uint8_t *buffer,
+                                                      size_t capacity,
+                                                      size_t *length);
 
 // Like tenure_redis_encode(), for a request from a tenure_quorum to one of its servers. `node`
 // points to the server's 16-byte ID, which TENURE_REDIS_CENSUS returns as 32 hexadecimal digits.
@@ -1345,6 +1373,14 @@ tenure_result tenure_settings_read_http(tenure_settings *settings,
 // warns that a failover may lose a lease. Call it after the last query; before that, it returns
 // TENURE_INCOMPLETE.
 tenure_result tenure_settings_sees_notices(tenure_settings *settings);
+
+// Accepts a Redis server that evicts held locks, like `allow_eviction=true` in an address. A lock can
+// then have two holders. Without it, the verdict refuses a `maxmemory-policy` of `volatile-*` with a
+// memory limit. Returns TENURE_ERROR_UNSUPPORTED for another store.
+//
+// It may also be called after a refusal. If a second verdict then accepts the server, only acquires are
+// unsafe: go on renewing and releasing the leases that you hold.
+tenure_result tenure_settings_allow_eviction(tenure_settings *settings);
 
 // Writes the verdict, or returns TENURE_INCOMPLETE while a query is pending.
 //

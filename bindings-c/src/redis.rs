@@ -7,7 +7,7 @@ use core::{ffi::c_char, fmt::Write as _};
 
 use tenure_core::{Failure, Nonce};
 use tenure_dialects::redis::{
-    Answer, Ask, Conversation, DialectError, ErrorReply, Layout, Script, Step,
+    Answer, Ask, Conversation, DialectError, ErrorReply, Layout, Namespace, Script, Step,
     fence::key_prefix,
     quorum,
     resp::{self, Malformed, Value},
@@ -24,7 +24,8 @@ use crate::{
 };
 
 /// Encodes a request as a Redis command. `lock` is the name of a key. The server must be
-/// standalone; Redis Cluster is not supported.
+/// standalone; Redis Cluster is not supported. A grant's token is raised to the server's time in
+/// microseconds, so it needs 64 bits.
 ///
 /// A command takes at most 2000 bytes plus twice the length of the name. With
 /// TENURE_ERROR_BUFFER_TOO_SMALL, `length` is the required size. A `length` of 0 means that there
@@ -43,6 +44,32 @@ pub unsafe extern "C" fn tenure_redis_encode(
         let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
         let exchange = start(Layout::Standalone, lock, request.try_into()?);
         let (_, step) = resume(&request, exchange);
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        unsafe { encode(step, buffer, capacity, length) }
+    })
+}
+
+/// Like tenure_redis_encode(), but tokens count from 1, like `tokens=counter` in an address. They go
+/// back if the server loses data, and stay small only if every client of the database counts.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_encode_with_counter_tokens(
+    request: *const tenure_request,
+    lock: *const c_char,
+    lock_length: usize,
+    buffer: *mut u8,
+    capacity: usize,
+    length: *mut usize,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let (request, lock) = unsafe { (read(request)?, bytes(lock.cast(), lock_length)?) };
+        let exchange = start(Layout::Standalone, lock, request.try_into()?);
+        let (_, mut step) = resume(&request, exchange);
+        if let Step::Send(command) = &mut step {
+            // Without a prefix, the keys need no buffer.
+            let counting = Namespace::default().with_clock_tokens(false);
+            *command = counting.apply(command, &mut []).ok_or(TENURE_ERROR_UNSUPPORTED)?;
+        }
         // SAFETY: the caller follows the pointer rules in tenure.h.
         unsafe { encode(step, buffer, capacity, length) }
     })

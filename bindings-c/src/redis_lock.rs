@@ -22,7 +22,8 @@ pub const TENURE_ACTION_BUFFER: usize = 512;
 /// checks the server, loads scripts, matches replies to requests, retries, and says when to reconnect.
 /// Your program supplies a socket, a clock and random bytes.
 ///
-/// Its functions take only numbers and byte buffers. A cluster is refused.
+/// Its functions take only numbers and byte buffers. A cluster is refused. Except in firmware, it holds
+/// acquires back after the server has restarted, until the uptime reaches their TTL or 30 s.
 #[repr(C)]
 #[derive(Debug)]
 pub struct tenure_redis_lock {
@@ -81,8 +82,9 @@ pub const extern "C" fn tenure_redis_lock_size() -> usize {
 /// Initialises a lock, and copies the texts into it. `ttl` and `grace` are as in tenure_config, so a
 /// `grace` of TENURE_NEVER is the default. Each later argument may be 0 or NULL.
 ///
-/// An empty `user` is `default`. `prefix` and `clock_tokens` (0 or 1) are the address options `prefix`
-/// and `tokens=clock`. They and `database` must be the same for all clients of the lock.
+/// An empty `user` is `default`. `prefix` is the address option of that name. It and `database` must be
+/// the same for all clients of the lock. `clock_tokens` (0 or 1) has no effect: tokens follow the server's
+/// clock unless you call tenure_redis_lock_set_counter_tokens().
 ///
 /// Returns TENURE_ERROR_NAME if the name is empty or reserved, the prefix is invalid, or both together
 /// exceed 192 bytes, and TENURE_ERROR_LENGTH if the user or the password exceeds 256.
@@ -109,14 +111,12 @@ pub unsafe extern "C" fn tenure_redis_lock_init(
             if length <= Field::CAPACITY { Ok(text) } else { Err(if_too_long) }
         };
         let user = field(user, user_length, TENURE_ERROR_LENGTH)?;
-        let mut options = Options::new()
+        let options = Options::new()
             .login(user, field(password, password_length, TENURE_ERROR_LENGTH)?)
             .database(database)
             .prefix(field(prefix, prefix_length, TENURE_ERROR_NAME)?)
             .or(Err(TENURE_ERROR_NAME))?;
-        if flag(clock_tokens)? {
-            options = options.clock_tokens();
-        }
+        flag(clock_tokens)?;
 
         let mut config = LeaseConfig::builder().ttl(Duration::from_micros(ttl));
         if let Some(grace) = unless_never(grace) {
@@ -191,6 +191,34 @@ pub unsafe extern "C" fn tenure_redis_lock_set_wake_ups(
 ) -> tenure_result {
     // SAFETY: the caller follows the pointer rules in tenure.h.
     call(|| unsafe { open(lock) }?.set_wake_ups(flag(enabled)?).map_err(result_of))
+}
+
+/// Sets whether tokens count from 1 (1), like `tokens=counter` in an address, or are raised to the
+/// server's time in microseconds (0, the default). Counted tokens go back if the server loses data, and
+/// stay small only if every client of the database and the prefix counts.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_counter_tokens(
+    lock: *mut tenure_redis_lock,
+    enabled: u32,
+) -> tenure_result {
+    // SAFETY: the caller follows the pointer rules in tenure.h.
+    call(|| unsafe { open(lock) }?.set_counter_tokens(flag(enabled)?).map_err(result_of))
+}
+
+/// Sets whether to accept a server that evicts held locks (1), like `allow_eviction=true` in an address.
+/// A lock can then have two holders. With 0, the default, acquires are denied on a server that has a
+/// `maxmemory-policy` of `volatile-*` and a memory limit. `allkeys-*` is refused in any case.
+///
+/// Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_redis_lock_set_allow_eviction(
+    lock: *mut tenure_redis_lock,
+    enabled: u32,
+) -> tenure_result {
+    // SAFETY: the caller follows the pointer rules in tenure.h.
+    call(|| unsafe { open(lock) }?.set_allow_eviction(flag(enabled)?).map_err(result_of))
 }
 
 /// Replaces the password for later connections, at any time. It may have any length, as a cloud's

@@ -7,7 +7,7 @@ use tenure_dialects::{
     etcd::settings as etcd,
     mysql::settings as mysql,
     postgres::settings as postgres,
-    redis::{resp, settings as redis},
+    redis::{client, resp, settings as redis},
     sql::{Answer, Cell},
 };
 use tenure_store_kind::*;
@@ -254,6 +254,27 @@ pub unsafe extern "C" fn tenure_settings_sees_notices(
     })
 }
 
+/// Accepts a Redis server that evicts held locks, like `allow_eviction=true` in an address. A lock can
+/// then have two holders. Without it, the verdict refuses a `maxmemory-policy` of `volatile-*` with a
+/// memory limit. Returns TENURE_ERROR_UNSUPPORTED for another store.
+///
+/// It may also be called after a refusal. If a second verdict then accepts the server, only acquires are
+/// unsafe: go on renewing and releasing the leases that you hold.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn tenure_settings_allow_eviction(
+    settings: *mut tenure_settings,
+) -> tenure_result {
+    call(|| {
+        // SAFETY: the caller follows the pointer rules in tenure.h.
+        let check = unsafe { open(settings) }?;
+        let StoreSettings::Redis(known) = &mut check.known else {
+            return Err(TENURE_ERROR_UNSUPPORTED);
+        };
+        *known = known.allowing_eviction(true);
+        Ok(())
+    })
+}
+
 /// Writes the verdict, or returns TENURE_INCOMPLETE while a query is pending.
 ///
 /// If `refused` is 1, do not use the server: `text` gives the reason. If it is 0, `text` has one
@@ -358,7 +379,13 @@ impl StoreSettings {
             };
         }
         match self {
-            Self::Redis(known) => each!(known),
+            Self::Redis(known) => {
+                for issue in known.concerns() {
+                    // The client's text names an option, where the issue's own refers to an address.
+                    let [text, _] = client::Error::Unsafe(issue).message_parts();
+                    visit(issue.is_unsafe(), text);
+                }
+            }
             Self::Postgres(known, _) => each!(known),
             Self::Mysql(known) => each!(known),
             Self::Etcd(known) => each!(known),

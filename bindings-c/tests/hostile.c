@@ -207,7 +207,8 @@ static tenure_result by_redis(tenure_request *request, tenure_input *input)
     tenure_result result =
         judge(is_about_a_leader(request) ? tenure_redis_encode_leader(request, lock, lock_length, (uint8_t *)lock,
                                                                       below(lock_length + 1), buffer, length, &told)
-              : below(4) ? tenure_redis_encode(request, lock, lock_length, buffer, length, &told)
+              : below(2) ? tenure_redis_encode(request, lock, lock_length, buffer, length, &told)
+              : below(2) ? tenure_redis_encode_with_counter_tokens(request, lock, lock_length, buffer, length, &told)
                        : tenure_redis_encode_for_node(request, request->nonce, lock, lock_length, buffer, length, &told),
               TENURE_OK);
     REQUIRE(result != TENURE_OK || told <= length);
@@ -485,7 +486,7 @@ static void redis_lock(void)
         tenure_redis_lock *to = (tenure_redis_lock *)pointer(lock, &refused);
         size_t length = 1 + below(below(4) ? 300 : 3000);
         char *text = below(16) ? (char *)object(length) : NULL;
-        uint64_t call = i == 1 ? 0 : below(9);
+        uint64_t call = i == 1 ? 0 : below(11);
         if (call > 0 && !is_initialised)
             refused = TENURE_ERROR_NOT_INITIALISED;
         if (call < 4 && text == NULL)
@@ -503,6 +504,8 @@ static void redis_lock(void)
         case 5: result = tenure_redis_lock_set_poll_pause(to, number(), number()); break;
         case 6: result = tenure_redis_lock_set_wake_ups(to, (uint32_t)below(3)); break;
         case 7: result = tenure_redis_lock_acquire(to, now, entropy, number()); break;
+        case 8: result = tenure_redis_lock_set_counter_tokens(to, (uint32_t)below(3)); break;
+        case 9: result = tenure_redis_lock_set_allow_eviction(to, (uint32_t)below(3)); break;
         default: result = tenure_redis_lock_release(to, now);
         }
         REQUIRE(result != TENURE_ERROR_PANIC && (refused == TENURE_OK || result >= TENURE_ERROR_NULL));

@@ -18,6 +18,8 @@ struct Lock {
     connection: u32,
     /// The commands that it has sent, with spaces between their words.
     sent: Vec<String>,
+    /// The server's `maxmemory-policy`. It hides its memory limit.
+    policy: &'static str,
 }
 
 /// Calls a function on the lock.
@@ -32,7 +34,7 @@ impl Lock {
     fn new() -> Self {
         // SAFETY: the lock consists of integers.
         let object = Box::new(unsafe { mem::zeroed() });
-        let mut lock = Self { object, connection: 0, sent: Vec::new() };
+        let mut lock = Self { object, connection: 0, sent: Vec::new(), policy: "noeviction" };
         assert_eq!(lock.init(TTL, ""), TENURE_OK);
         lock
     }
@@ -41,7 +43,7 @@ impl Lock {
         let name = c"a".as_ptr();
         let text = password.as_ptr().cast();
         let size = password.len();
-        // No grace period, user, database, prefix or clock tokens.
+        // No grace period, user, database or prefix.
         call!(tenure_redis_lock_init(self, name, 1, ttl, 0, null(), 0, text, size, 0, null(), 0, 0))
     }
 
@@ -102,11 +104,18 @@ impl Lock {
         until
     }
 
-    /// Records each command in `input`. Answers a script with `reply`, and anything else with OK.
+    /// Records each command in `input`. Answers a lock's script with `reply`, skips the check for a
+    /// restart, shows the eviction policy, and answers anything else with OK.
     fn answer(&mut self, mut input: &[u8], reply: &str) {
         while let Some((Value::Array(words), length)) = resp::decode(input).unwrap() {
             let words: Vec<_> = words.iter().filter_map(|word| word.as_text()).collect();
-            let reply = if words[0] == b"EVALSHA" { reply } else { "+OK\r\n" };
+            let policy = format!("*2\r\n+maxmemory-policy\r\n+{}\r\n", self.policy);
+            let reply = match words[..] {
+                [b"EVALSHA", ..] => reply,
+                [b"EVAL", ..] => "+skipped\r\n",
+                [b"CONFIG", _, b"maxmemory-policy"] => &policy,
+                _ => "+OK\r\n",
+            };
             call!(tenure_redis_lock_received(
                 self,
                 0,
@@ -223,5 +232,65 @@ fn only_wake_ups_request_resp3() {
         lock.acquire();
         assert!(lock.sent.contains(&hello.into()), "{:?}", lock.sent);
         assert_eq!(call!(tenure_redis_lock_set_wake_ups(lock, 0)), TENURE_ERROR_UNSUPPORTED);
+    }
+}
+
+#[test]
+fn tokens_count_only_with_the_option() {
+    let mut lock = Lock::new();
+    let counts = |lock: &mut Lock| {
+        lock.acquire();
+        assert_eq!(call!(tenure_redis_lock_set_counter_tokens(lock, 0)), TENURE_ERROR_UNSUPPORTED);
+        let counts = lock.sent.last().unwrap().ends_with(" counter");
+        lock.release();
+        counts
+    };
+
+    // `Lock::new` has passed 0 as `clock_tokens`.
+    assert!(!counts(&mut lock));
+    for enabled in [1, 0] {
+        assert_eq!(call!(tenure_redis_lock_set_counter_tokens(lock, enabled)), TENURE_OK);
+        assert_eq!(counts(&mut lock), enabled == 1);
+    }
+}
+
+#[test]
+fn eviction_is_allowed_only_while_the_option_is_set() {
+    let mut lock = Lock::new();
+    lock.policy = "volatile-lru";
+    for _ in 0..2 {
+        lock.start("a");
+        lock.run_until(TENURE_ACTION_DENIED, GRANTED);
+        lock.run_until(TENURE_ACTION_FINISHED, "");
+
+        assert_eq!(call!(tenure_redis_lock_set_allow_eviction(lock, 1)), TENURE_OK);
+        lock.acquire();
+        assert_eq!(call!(tenure_redis_lock_set_allow_eviction(lock, 0)), TENURE_ERROR_UNSUPPORTED);
+        lock.release();
+        assert_eq!(call!(tenure_redis_lock_set_allow_eviction(lock, 0)), TENURE_OK);
+    }
+}
+
+#[test]
+fn a_host_with_its_own_connection_can_choose_counter_tokens() {
+    // SAFETY: a request consists of integers.
+    let mut request: tenure_request = unsafe { mem::zeroed() };
+    request.kind = tenure_request_kind::TENURE_REQUEST_ACQUIRE as u32;
+    request.term = TTL;
+
+    let encoders = [tenure_redis_encode, tenure_redis_encode_with_counter_tokens];
+    for (encode, last_word) in encoders.into_iter().zip(["40000", "counter"]) {
+        // In round 1, the command includes its script.
+        for round in [0, 1] {
+            request.round = round;
+            let mut buffer = [0; 2_002];
+            let mut length = 0;
+            // SAFETY: each pointer has its length.
+            let result = unsafe {
+                encode(&request, c"a".as_ptr(), 1, buffer.as_mut_ptr(), buffer.len(), &mut length)
+            };
+            assert_eq!(result, TENURE_OK);
+            assert!(buffer[..length].ends_with(format!("\n{last_word}\r\n").as_bytes()));
+        }
     }
 }

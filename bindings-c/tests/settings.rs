@@ -105,6 +105,24 @@ fn sql_error(settings: &mut tenure_settings, state: [u8; 5]) -> tenure_result {
 }
 
 #[test]
+fn redis_that_evicts_locks_is_refused_unless_that_is_allowed() {
+    for is_allowed in [false, true] {
+        let (refused, text) = check(TENURE_STORE_REDIS, |settings, query| {
+            let reply = match query {
+                "INFO" => "$42\r\nmaxmemory:1\r\nmaxmemory_policy:volatile-lru\r\n",
+                _ => "*0\r\n",
+            };
+            assert_eq!(redis(settings, reply), TENURE_OK);
+            if is_allowed {
+                assert_eq!(unsafe { tenure_settings_allow_eviction(settings) }, TENURE_OK);
+            }
+        });
+        assert_eq!(refused, !is_allowed);
+        assert!(text.contains(if refused { "option allow_eviction" } else { "volatile-lru" }));
+    }
+}
+
+#[test]
 fn redis_with_allkeys_eviction_is_refused_after_a_temporary_error() {
     let (refused, text) = check(TENURE_STORE_REDIS, |settings, query| {
         assert_eq!(redis(settings, "-LOADING the dataset\r\n"), TENURE_AGAIN);

@@ -428,3 +428,40 @@ fn a_renewal_that_is_overdue_after_a_slow_reply_is_sent_after_a_pause() {
     assert!(matches!(outputs.request().kind, RequestKind::Renew { .. }));
     assert!((answered + 1..answered + 100).contains(&at), "{at}");
 }
+
+#[test]
+fn renew_soon_brings_the_renewal_forward_to_250_ms_after_the_last() {
+    let mut machine = Machine::new(config());
+    machine.hold(0, TOKEN);
+    machine.tick(1_000).assert_empty();
+    machine.lease.renew_soon();
+    let renewal = machine.drain().request();
+    assert!(matches!(renewal.kind, RequestKind::Renew { .. }));
+
+    // It adds nothing to a renewal in flight, and the next one is planned as usual.
+    machine.lease.renew_soon();
+    machine.drain().assert_empty();
+    let outputs = machine.reply(1_010, renewal.op, Reply::Renewed { term: span(TTL) });
+    assert_eq!(outputs.wait, Some(ms(5_000)));
+
+    machine.lease.renew_soon();
+    assert_eq!(machine.run().0, 1_250);
+}
+
+#[test]
+fn renew_soon_shortens_no_pause_after_a_failure_or_of_a_waiter() {
+    let mut holder = Machine::new(config());
+    holder.hold(0, TOKEN);
+    let renewal = holder.tick(4_000).request();
+    holder.fail(4_500, renewal.op, Failure::NotSent);
+
+    let mut waiter = Machine::new(config());
+    let acquire = waiter.acquire(0, Wait::Forever).request();
+    waiter.reply(500, acquire.op, busy());
+
+    for mut machine in [holder, waiter] {
+        let before = machine.drain();
+        machine.lease.renew_soon();
+        assert_eq!(machine.drain(), before);
+    }
+}

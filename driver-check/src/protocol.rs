@@ -165,6 +165,14 @@ mod tests {
     }
 
     #[test]
+    fn the_check_for_a_restart_is_no_request_for_a_lock() {
+        for known_run in ["", " 00000000000000aa"] {
+            let line = format!("EVAL script 1 __tenure:1:run{known_run}\n");
+            assert_eq!(Command::take(&mut line.into(), 0), Some(Command::Other));
+        }
+    }
+
+    #[test]
     fn only_the_client_id_of_a_hello_is_hidden() {
         let hello = |id| format!("%2\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:{id}\r\n").into_bytes();
         let refusal = b"-NOPERM no\r\n".to_vec();

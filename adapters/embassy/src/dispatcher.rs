@@ -127,6 +127,10 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
 
     /// Returns the next bytes to send, and whether they complete a command.
     pub(crate) fn write<'b>(&mut self, buffer: &'b mut [u8]) -> Option<(&'b [u8], bool)> {
+        if self.refuse_acquire() {
+            return None;
+        }
+
         // The session's own bytes, such as those of the handshake, come before the request's.
         let mut length = self.session.write(None, buffer);
         if length.is_none()
@@ -198,12 +202,28 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         if self.poll_link(cx) { Need::Connect } else { self.session.need() }
     }
 
+    /// Fails the request if it is an acquire that the server's settings forbid. Returns whether it did.
+    fn refuse_acquire(&mut self) -> bool {
+        let Some(issue) = self.session.setup.refusal_of_acquires() else { return false };
+        let is_acquire = self.current.as_ref().is_some_and(|(_, request)| is_acquire(request));
+        if !is_acquire || !self.session.is_request_due() {
+            return false;
+        }
+
+        self.session.refuse(issue, self.has_holder());
+        self.settle(&mut []);
+        true
+    }
+
+    fn has_holder(&self) -> bool {
+        self.slots.iter().any(|slot| slot.state().machine.held().is_some())
+    }
+
     /// Returns the last connect's error if it is too early to connect for `request`.
     fn back_off(&mut self, request: &Request) -> Option<Error> {
         // Any other request belongs to a lease or to its release.
-        if !matches!(request.kind, Kind::Lease(RequestKind::Acquire { .. }) | Kind::ReadLeader)
-            || self.slots.iter().any(|slot| slot.state().machine.held().is_some())
-        {
+        let is_for_lease = !is_acquire(request) && !matches!(request.kind, Kind::ReadLeader);
+        if is_for_lease || self.has_holder() {
             self.backoff = Backoff::NONE;
         }
         if self.backoff.is_pausing() { self.setup_error } else { None }
@@ -283,4 +303,8 @@ impl<'a, S: Setup> Dispatcher<'a, S> {
         self.link.borrow_mut().finish(Err(error));
         error
     }
+}
+
+const fn is_acquire(request: &Request) -> bool {
+    matches!(request.kind, Kind::Lease(RequestKind::Acquire { .. }))
 }

@@ -36,7 +36,8 @@ pub enum ErrorKind {
     Login,
     /// The user lacks a permission for a command, a key or a channel.
     Permission,
-    /// The server may evict the token counter, or is Garnet, a replica, a Sentinel or in a cluster.
+    /// The server may evict the token counter or held locks, or is Garnet, a replica, a Sentinel or in a
+    /// cluster.
     UnsafeServer,
     /// The server replied with another error.
     Server,

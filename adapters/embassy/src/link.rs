@@ -41,7 +41,8 @@ struct ConnectRequest<'a>(&'a RefCell<LinkState>);
 impl<const N: usize> Link<'_, N> {
     /// Connects, and waits until the login and the check of the server have passed. It keeps trying
     /// while the server is unreachable, busy or a replica. A connection that is ready is not
-    /// tested.
+    /// tested. A server that [evicts held locks](crate::Options::allow_eviction) passes, because only
+    /// acquires are refused there.
     ///
     /// `entropy` must be unique, as for [`Lock::acquire`](crate::Lock::acquire). It tells this
     /// connection's replies from older ones.

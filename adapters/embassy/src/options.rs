@@ -39,9 +39,24 @@ impl<'a> Options<'a> {
         Ok(Self { redis: self.redis.prefix(prefix)?, ..self })
     }
 
-    /// Raises tokens to the server's time, like `?tokens=clock` in an address.
+    /// Raises tokens to the server's time in microseconds, which is the default.
     pub fn clock_tokens(self) -> Self {
         Self { redis: self.redis.clock_tokens(), ..self }
+    }
+
+    /// Makes tokens count from 1, like `?tokens=counter` in an address. They go back if the server
+    /// loses data.
+    pub fn counter_tokens(self) -> Self {
+        Self { redis: self.redis.counter_tokens(), ..self }
+    }
+
+    /// Accepts a server that evicts held locks at its memory limit, like `?allow_eviction=true` in an
+    /// address. A lock can then have two holders.
+    ///
+    /// Without it, acquires are refused on a server that has a `maxmemory-policy` of `volatile-*`, unless
+    /// it shows that it has no memory limit. `allkeys-*` is refused in any case.
+    pub fn allow_eviction(self) -> Self {
+        Self { redis: self.redis.allow_eviction(), ..self }
     }
 
     /// Sets how long [`Connect::connect`](crate::Connect::connect) may take. The default is 30 s.

@@ -7,7 +7,10 @@ use core::{
 };
 
 use tenure_core::{Event, Held, Instant, Lease, LeaseConfig, Refusal, Token, Wait};
-use tenure_dialects::redis::client::{Action, Lock, Options};
+use tenure_dialects::redis::{
+    client::{Action, Lock, Options},
+    restart::RunId,
+};
 
 use crate::{
     error::Error,
@@ -17,7 +20,7 @@ use crate::{
     stream::Connect,
 };
 
-/// The login, the database, the key prefix and the kind of tokens.
+/// The login, the database, the key prefix, the kind of tokens, and whether eviction is allowed.
 pub type RedisOptions = Options<String>;
 
 /// The store of [`Locks::redis`](crate::Locks::redis).
@@ -29,6 +32,8 @@ pub struct Redis<C: Connect> {
     lock: Option<Box<Lock<String>>>,
     /// The highest token that has been seen. It is kept when `lock` is dropped.
     highest: Option<Token>,
+    /// The server's run that the last dropped `lock` knew, by which the next one notices a restart.
+    run: Option<RunId>,
     /// The number that the lock gave to the connection, and its socket.
     socket: Option<(u32, Socket<C>)>,
     /// Why the socket failed, for the lock's next error.
@@ -46,6 +51,7 @@ impl<C: Connect> Redis<C> {
             password: None,
             lock: None,
             highest: None,
+            run: None,
             socket: None,
             socket_error: None,
             was_idle: false,
@@ -59,8 +65,8 @@ impl<C: Connect> Redis<C> {
         self.password = Some(password);
     }
 
-    /// Creates the sans-IO lock, and gives it the password and the highest token that were kept
-    /// from the previous one.
+    /// Creates the sans-IO lock, and gives it the password, the highest token and the server's run
+    /// that were kept from the previous one.
     fn new_lock(&self, name: &str, config: LeaseConfig) -> Result<Box<Lock<String>>, Error> {
         let lock = Lock::new(name.into(), config.into(), self.options.clone());
         let mut lock = Box::new(lock.map_err(Error::invalid)?);
@@ -70,6 +76,9 @@ impl<C: Connect> Redis<C> {
         }
         if let Some(token) = self.highest {
             lock.remember(token);
+        }
+        if let Some(run) = self.run {
+            lock.remember_run(run);
         }
         Ok(lock)
     }
@@ -201,7 +210,9 @@ impl<C: Connect> Machine for Redis<C> {
     }
 
     fn reset(&mut self) {
-        self.lock = None;
+        if let Some(mut lock) = self.lock.take() {
+            self.run = lock.known_run();
+        }
         self.socket = None;
         self.socket_error = None;
     }

@@ -93,13 +93,20 @@ typedef struct {
     // The login. A password without a user is that of the user `default`.
     const char *user;
     const char *password;
-    // As in the URL redis://host/DATABASE?prefix=PREFIX&tokens=clock. All clients of the lock must agree.
+    // As in the URL redis://host/DATABASE?prefix=PREFIX. All clients of the lock must agree.
     uint32_t database;
     const char *prefix;
+    // It has no effect: tokens follow the server's clock unless `counter_tokens` is set.
     bool clock_tokens;
     // Whether a release wakes this lock while it waits. Otherwise it polls, and busy clients can starve
     // it. With wake-ups it receives every release under its prefix, which can flood a small device.
     bool wake_ups;
+    // Whether tokens count from 1, as with tokens=counter in a URL. They then go back if the server loses
+    // data, and stay small only if every client of the database and the prefix counts.
+    bool counter_tokens;
+    // Whether to accept a server that has a maxmemory-policy of volatile-* and a memory limit. It evicts
+    // held locks, so a lock can then have two holders.
+    bool allow_eviction;
 } tenure_lock_options;
 
 // A lock and its buffers. It takes about 4 KiB, so make it `static`. All fields are private.

@@ -114,7 +114,7 @@ static tenure_result init_machine(tenure_lock *lock) {
     tenure_result result = tenure_redis_lock_init(
         machine, options->name, length_of(options->name), microseconds(options->ttl_ms), grace,
         options->user, length_of(options->user), NULL, 0, options->database,
-        options->prefix, length_of(options->prefix), options->clock_tokens);
+        options->prefix, length_of(options->prefix), 0);
 
     // A borrowed password may have any length, as a cloud's login token needs.
     if (result == TENURE_OK) {
@@ -128,6 +128,12 @@ static tenure_result init_machine(tenure_lock *lock) {
     }
     if (result == TENURE_OK) {
         result = tenure_redis_lock_set_wake_ups(machine, options->wake_ups);
+    }
+    if (result == TENURE_OK) {
+        result = tenure_redis_lock_set_counter_tokens(machine, options->counter_tokens);
+    }
+    if (result == TENURE_OK) {
+        result = tenure_redis_lock_set_allow_eviction(machine, options->allow_eviction);
     }
     return result;
 }

@@ -51,15 +51,19 @@ static bool has_ever_logged(const client *it, const char *text) {
     return strstr(it->host.first_messages, text) != NULL;
 }
 
-static void delete_all_leases(void) {
-    static const uint8_t command[] = "FLUSHALL\r\n";
+// Runs an inline command, which ends with CRLF.
+static void administer(const char *command) {
     faulty_host admin;
     tenure_lock_host host = faulty_host_init(&admin, port);
     while (host.connect(&admin, 1000) == 0) {
     }
-    CHECK(host.send(&admin, command, sizeof command - 1, 1000) == sizeof command - 1);
+    CHECK(host.send(&admin, (const uint8_t *)command, strlen(command), 1000) == (int)strlen(command));
     faulty_host_await_reply(&admin);
     host.close(&admin);
+}
+
+static void delete_all_leases(void) {
+    administer("FLUSHALL\r\n");
 }
 
 // Checks that the options of `first` are refused with `text`, and restores them.
@@ -120,6 +124,32 @@ static void two_clients_take_turns(void) {
     CHECK(tenure_lock_acquire(waiter, FOREVER, FOREVER) == TENURE_LOCK_OK);
     CHECK(tenure_lock_token(waiter) > token);
     CHECK(tenure_lock_release(waiter, FOREVER) == TENURE_LOCK_OK);
+}
+
+static void tokens_count_only_with_the_option(void) {
+    // The clock has passed 10^15 microseconds in 2001.
+    CHECK(tenure_lock_token(hold(&first, "clock")) > UINT64_C(1000000000000000));
+    CHECK(tenure_lock_release(&first.lock, FOREVER) == TENURE_LOCK_OK);
+
+    first.options.prefix = "counting:";
+    first.options.counter_tokens = true;
+    CHECK(tenure_lock_init(&first.lock, &first.options) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_acquire(&first.lock, 0, FOREVER) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_token(&first.lock) == 1);
+    CHECK(tenure_lock_release(&first.lock, FOREVER) == TENURE_LOCK_OK);
+}
+
+static void a_server_that_evicts_locks_needs_the_option(void) {
+    administer("CONFIG SET maxmemory 1gb\r\n");
+    administer("CONFIG SET maxmemory-policy volatile-lru\r\n");
+    CHECK(tenure_lock_acquire(start(&first, "evicted"), FOREVER, FOREVER) == TENURE_LOCK_FAILED);
+    CHECK(has_ever_logged(&first, "allow_eviction"));
+
+    first.options.allow_eviction = true;
+    CHECK(tenure_lock_init(&first.lock, &first.options) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_acquire(&first.lock, 0, FOREVER) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_release(&first.lock, FOREVER) == TENURE_LOCK_OK);
+    administer("CONFIG SET maxmemory-policy noeviction\r\n");
 }
 
 static void a_superloop_never_waits(void) {
@@ -499,6 +529,8 @@ int main(int argc, char **argv) {
     bad_options_are_named();
     the_socket_needs_a_numeric_address();
     two_clients_take_turns();
+    tokens_count_only_with_the_option();
+    a_server_that_evicts_locks_needs_the_option();
     a_superloop_never_waits();
     each_call_reads_all_that_has_arrived();
     the_checks_read_the_clock();

@@ -12,14 +12,15 @@ use super::{
 const PARTLY_HIDDEN: [&[&str]; 5] = [&[], &["CONFIG"], &["HELLO"], &["CONFIG", "HELLO"], &["INFO"]];
 
 #[test]
-fn a_connection_takes_one_round_trip_unless_settings_are_hidden() {
+fn a_handshake_takes_one_round_trip_unless_settings_are_hidden() {
     // Each pair is the number of round trips on the first socket and on the second.
     for (hidden, expected) in
         PARTLY_HIDDEN.into_iter().zip([[1, 1], [2, 1], [2, 2], [3, 2], [1, 1]])
     {
         let mut host = Host::new("job", Options::new().login("app", "secret").database(2));
         let round_trips = [(); 2].map(|()| {
-            let count = host.handshake(Server { hidden, ..Server::SAFE });
+            // The last one is the check for a restart.
+            let count = host.handshake(Server { hidden, ..Server::SAFE }) - 1;
             // A replica's error makes the client open a new socket.
             host.answer("EVALSHA", "-READONLY no\r\n");
             host.wake();
@@ -65,7 +66,7 @@ fn every_connection_refuses_an_unsafe_server_through_any_source() {
 fn warnings_come_through_any_source() {
     let weak = Server { policy: "volatile-lru", version: "6.0.9", has_aof: false, ..Server::SAFE };
     for hidden in PARTLY_HIDDEN {
-        let mut host = Host::new("job", Options::new());
+        let mut host = Host::new("job", Options::new().allow_eviction());
         host.handshake(Server { hidden, ..weak });
         host.expect(match hidden {
             ["INFO"] => &["EvictsLocks", "InfoHidden"],
@@ -99,8 +100,7 @@ fn a_server_without_users_gets_only_the_password() {
     for user in ["", "default"] {
         let mut host = refused_host(user);
         assert_eq!(take_command(&mut host.sent.clone()).unwrap(), "AUTH secret");
-        let replies = Server::SAFE.serve(&mut host.sent);
-        host.receive(&replies);
+        host.handshake(Server::SAFE);
         host.answer("EVALSHA", &bulk("granted 7"));
         host.expect(&["Acquired"]);
     }

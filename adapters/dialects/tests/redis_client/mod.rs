@@ -8,8 +8,10 @@
 )]
 
 mod contention;
+mod eviction;
 mod handshake;
 mod late_polls;
+mod restarts;
 mod reuse;
 mod salt;
 mod server;
@@ -116,7 +118,8 @@ impl<'a> Host<'a> {
         self.drain();
     }
 
-    /// Opens the socket and answers the whole handshake. Returns its round trips.
+    /// Opens the socket and answers the whole handshake, and any check for a restart. Returns the
+    /// round trips.
     fn handshake(&mut self, server: Server) -> usize {
         self.open();
         let mut round_trips = 0;
@@ -157,8 +160,15 @@ impl<'a> Host<'a> {
         command
     }
 
-    /// Answers the self-check as a safe server would, but with `info` as the reply to `INFO`.
+    /// Like `self_check`, and answers the check for a restart if that follows.
     fn check(&mut self, info: &str) {
+        self.self_check(info);
+        let reply = Server::SAFE.serve(&mut self.sent);
+        self.receive(&reply);
+    }
+
+    /// Answers the self-check as a safe server would, but with `info` as the reply to `INFO`.
+    fn self_check(&mut self, info: &str) {
         for start in ["CONFIG", "CONFIG", "CONFIG", "PUBSUB", "HELLO 2"] {
             let command = self.answer(start, "");
             self.receive(&Server::SAFE.reply(&command).unwrap());
@@ -185,17 +195,19 @@ fn every_option_is_applied_through_the_short_buffer() {
     for prefix_length in [1, 96, 191] {
         let prefix = "x".repeat(prefix_length);
         let name = "n".repeat(192 - prefix_length);
-        let options = Options::new().login("", &password).database(3).clock_tokens();
+        let options = Options::new().login("", &password).database(3).counter_tokens();
         let mut host = Host::new(&name, options.prefix(&prefix).unwrap());
         host.open();
         host.answer(&format!("AUTH default {password}"), "+OK\r\n");
         host.answer("SELECT 3", "+OK\r\n");
-        host.check(&format!("long:{}\r\n{SAFE}", "y".repeat(5_000)));
+        host.self_check(&format!("long:{}\r\n{SAFE}", "y".repeat(5_000)));
+        let check = host.answer("EVAL ", &bulk(Server::SAFE.run));
+        assert!(check.ends_with(&format!("{} 1 {prefix}__tenure:1:run", Script::RESTART.source)));
         host.answer("EVALSHA", "-NOSCRIPT No matching script\r\n");
         let start = format!("EVAL {} 2 {prefix}__tenure:1:lock:", Script::ACQUIRE.source);
         let acquire = host.answer(&start, &bulk("granted 7"));
         assert!(acquire.contains(&format!(":{name} {prefix}__tenure:1:token ")));
-        assert!(acquire.ends_with(" 12000 clock"));
+        assert!(acquire.ends_with(" 12000 counter"));
         host.lock.release(host.now);
         host.drain();
         let release = host.answer("EVALSHA", &bulk("released"));

@@ -1,13 +1,20 @@
-//! A fake Redis server that answers the handshake. Like Redis 6, it takes only one section for
-//! `INFO` and one setting for `CONFIG GET`.
+//! A fake Redis server that answers the handshake and the check for a restart. Like Redis 6, it takes
+//! only one section for `INFO` and one setting for `CONFIG GET`.
 
-use tenure_dialects::redis::resp::{self, Value};
+use tenure_dialects::redis::{
+    Script,
+    resp::{self, Value},
+};
 
 #[derive(Clone, Copy)]
 pub(super) struct Server {
     pub(super) mode: &'static str,
     pub(super) role: &'static str,
     pub(super) policy: &'static str,
+    /// The setting `maxmemory`, in bytes. 0 is no limit.
+    pub(super) memory_limit: u64,
+    /// The reply to the check for a restart.
+    pub(super) run: &'static str,
     pub(super) version: &'static str,
     /// Whether the append-only file is on.
     pub(super) has_aof: bool,
@@ -25,6 +32,8 @@ impl Server {
         mode: "standalone",
         role: "master",
         policy: "noeviction",
+        memory_limit: 0,
+        run: "running 00000000000000aa 0",
         version: "6.2.14",
         has_aof: true,
         product: "valkey_version",
@@ -46,18 +55,19 @@ impl Server {
 
     /// Returns the encoded reply to `command`, or `None` if that is not part of the handshake.
     pub(super) fn reply(&self, command: &str) -> Option<String> {
-        let Self { mode, role, policy, version, has_aof, product, .. } = *self;
+        let Self { mode, role, policy, memory_limit, version, has_aof, product, .. } = *self;
         let pair = |name, value| format!("{}{}", bulk(name), bulk(value));
         let section = |name| match name {
             "server" => format!("{product}:9\r\nredis_version:{version}\r\nredis_mode:{mode}\r\n"),
             "cluster" => format!("cluster_enabled:{}\r\n", u8::from(mode == "cluster")),
-            "memory" => format!("maxmemory_policy:{policy}\r\n"),
+            "memory" => format!("maxmemory:{memory_limit}\r\nmaxmemory_policy:{policy}\r\n"),
             "persistence" => format!("aof_enabled:{}\r\n", u8::from(has_aof)),
             "replication" => format!("role:{role}\r\nconnected_slaves:0\r\n"),
             _ => String::new(),
         };
         Some(match command.split(' ').collect::<Vec<_>>()[..] {
             _ if self.hidden.iter().any(|it| command.starts_with(it)) => self.refusal.into(),
+            ["EVAL", ..] if command.contains(Script::RESTART.source) => bulk(self.run),
             ["AUTH", ..] | ["SELECT", _] => "+OK\r\n".into(),
             ["CONFIG", "GET", name] => {
                 let value = match name {

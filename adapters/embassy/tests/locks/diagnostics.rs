@@ -122,7 +122,7 @@ fn a_refusal_after_a_slow_connect_reaches_the_next_request() {
 fn each_connect_refusal_and_loss_is_one_line_without_the_password() {
     let redis = Redis::default();
     redis.server().password = "secret";
-    redis.server().info = "maxmemory_policy:volatile-lru".into();
+    redis.server().info = "maxmemory:0\r\nmaxmemory_policy:volatile-lru".into();
     let lost = "WARN lock valve: lost: the server no longer has it";
     let lines = [
         "INFO connected to Redis",

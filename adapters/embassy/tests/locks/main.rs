@@ -6,6 +6,7 @@
 mod connections;
 mod diagnostics;
 mod elections;
+mod eviction;
 mod guards;
 mod options;
 mod redis;

@@ -10,13 +10,15 @@ use crate::{TTL, config, redis::Redis, time::simulate, with_locks, with_options}
 fn every_option_reaches_the_server_on_every_connection() {
     let redis = Redis::default();
     redis.server().password = "secret";
-    let options = Options::new().login("app", "secret").database(2).clock_tokens();
+    let options = Options::new().login("app", "secret").database(2).counter_tokens();
     assert!(!format!("{options:?}").contains("secret"));
     assert_eq!(options.prefix("{").unwrap_err(), InvalidPrefix::Brace);
     with_options(&redis, options.prefix("shop:").unwrap(), async |mut valve| {
         let guard = valve.acquire([1; 16]).await.unwrap();
         let acquire = redis.server().commands.pop().unwrap();
-        assert!(acquire.contains("}:valve shop:__tenure:1:token ") && acquire.ends_with(" clock"));
+        assert!(
+            acquire.contains("}:valve shop:__tenure:1:token ") && acquire.ends_with(" counter")
+        );
 
         // The server forgets the login, which forces a second connection.
         redis.server().is_logged_in = false;

@@ -1,19 +1,23 @@
 //! Redis, on the application's connection or pool of redis-rs.
 
 mod replies;
+mod restart_check;
 mod self_check;
 
-use alloc::{boxed::Box, format, string::ToString as _, sync::Arc, vec};
+use alloc::{boxed::Box, format, string::ToString as _, sync::Arc};
 use core::{error, fmt, iter, pin::Pin};
 
-use redis::{Cmd, ErrorKind, RedisError, aio::ConnectionLike};
+use redis::{ErrorKind, RedisError, aio::ConnectionLike};
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{
-    Command, DialectError, Layout, Namespace, Step, is_reserved, reservation,
+    DialectError, Layout, Step, is_reserved, reservation, settings::Settings,
 };
 use tenure_support::server_text;
 
-use self::replies::{convert, send};
+use self::{
+    replies::{convert, pack, send},
+    restart_check::RestartCheck,
+};
 use crate::{
     backend::{Backend, BackendError, Request},
     client::Client,
@@ -29,7 +33,9 @@ type ReplyFuture = Pin<Box<dyn Future<Output = Result<Reply, BackendError>> + Se
 /// Creates a client on a `ConnectionManager` or a `ClusterConnection` of redis-rs. A
 /// `MultiplexedConnection` works too, but never reconnects.
 ///
-/// `options` has the prefix and the kind of tokens, which redis-rs does not read from a URL.
+/// `options` has the prefix, the kind of tokens and `allow_eviction`, which redis-rs does not read from a
+/// URL. The server's settings, and whether it has restarted, are checked once, because redis-rs hides
+/// its reconnects.
 ///
 /// # Errors
 ///
@@ -126,10 +132,16 @@ impl fmt::Debug for RedisRs {
     }
 }
 
-/// What a client's requests share: the options, and the key layout that the self-check found.
+/// What a client's requests share: the options, and what the checks of the server found.
 struct Server {
     options: RedisOptions,
-    layout: SelfCheck<Layout>,
+    checked: SelfCheck<Checked>,
+}
+
+#[derive(Clone, Copy)]
+struct Checked {
+    settings: Settings,
+    restart: Option<RestartCheck>,
 }
 
 impl Server {
@@ -140,7 +152,13 @@ impl Server {
                  redis-rs gets, not in RedisOptions",
             ));
         }
-        Ok(Arc::new(Self { options, layout: SelfCheck::new() }))
+        Ok(Arc::new(Self { options, checked: SelfCheck::new() }))
+    }
+
+    async fn check(&self, connection: &mut impl ConnectionLike) -> Result<Checked, BackendError> {
+        let settings = self_check::run(connection, self.options.settings()).await?;
+        let restart = RestartCheck::run(connection, self.options.namespace(), &settings).await?;
+        Ok(Checked { settings, restart })
     }
 
     async fn execute(
@@ -149,9 +167,13 @@ impl Server {
         request: Request,
     ) -> Result<Reply, BackendError> {
         let Request { ref name, kind, seniority, .. } = request;
-        let checked = self.layout.get_or_run(self_check::run(&mut connection)).await;
-        let layout = checked.map_err(preflight::not_sent)?;
+        let checked = self.checked.get_or_run(self.check(&mut connection)).await;
+        let Checked { settings, restart } = checked.map_err(preflight::not_sent)?;
+        if let Some(restart) = restart {
+            restart.admit(kind, &settings)?;
+        }
 
+        let layout = settings.layout();
         let namespace = self.options.namespace();
         let (mut conversation, mut step) =
             reservation::start(namespace, layout, name.as_bytes(), kind, seniority);
@@ -172,17 +194,4 @@ impl Server {
         }
         Ok(reply)
     }
-}
-
-fn pack(namespace: Namespace<'_>, command: &Command<'_>) -> Result<Cmd, BackendError> {
-    let mut buffer = vec![0; namespace.buffer_len(command)];
-    let command =
-        namespace.apply(command, &mut buffer).ok_or(DialectError::Unsupported).map_err(convert)?;
-
-    let size = command.args().map(<[u8]>::len).sum();
-    let mut packed = Cmd::with_capacity(command.args().len(), size);
-    for arg in command.args() {
-        packed.arg(arg);
-    }
-    Ok(packed)
 }

@@ -4,17 +4,20 @@ use alloc::string::String;
 
 use redis::{Cmd, Value, aio::ConnectionLike, from_redis_value_ref};
 use tenure_dialects::redis::{
-    Layout,
+    client,
     settings::{QUERIES, Query, Settings},
 };
 
 use super::replies::{convert, send};
 use crate::{backend::BackendError, preflight};
 
-/// Refuses an unsafe server, logs the other settings issues, and returns the layout of the keys.
-pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, BackendError> {
-    let mut settings = Settings::default();
-
+/// Adds the server's settings to `settings`. Refuses an unsafe server, and logs the other issues.
+///
+/// A server that is unsafe only for acquires is refused too: no lease exists until a check has passed.
+pub(super) async fn run(
+    connection: &mut impl ConnectionLike,
+    mut settings: Settings,
+) -> Result<Settings, BackendError> {
     for &query in QUERIES {
         let reply = ask(connection, &settings, query.args()).await?;
         if query == Query::Info && !matches!(reply, Value::Map(_)) {
@@ -36,9 +39,10 @@ pub(super) async fn run(connection: &mut impl ConnectionLike) -> Result<Layout, 
     }
 
     for issue in settings.concerns() {
-        preflight::report(issue.is_unsafe(), issue.text())?;
+        // The client's text names the option as `RedisOptions` has it.
+        preflight::report(issue.is_unsafe(), client::Error::Unsafe(issue))?;
     }
-    Ok(settings.layout())
+    Ok(settings)
 }
 
 /// Sends the command `args`, and returns its reply, or `Nil` if the server lacks or forbids it.

@@ -25,6 +25,7 @@ mod drops;
 mod handshake;
 mod late_polls;
 mod losses;
+mod restarts;
 mod server;
 mod simulation;
 mod stores;

@@ -61,6 +61,37 @@ async fn the_options_and_a_new_password_apply() {
 }
 
 #[tokio::test]
+async fn a_server_that_evicts_locks_needs_the_option() {
+    let server =
+        redis::start(&["--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru"]).unwrap();
+    let address = format!("127.0.0.1:{}", server.port());
+
+    let mut locks = tenure_lite::redis(&address, RedisOptions::new()).unwrap();
+    let error = locks.with("job", async |_| ()).await.unwrap_err().to_string();
+    assert!(error.contains("option allow_eviction"), "{error}");
+
+    let mut allowing = tenure_lite::redis(&address, RedisOptions::new().allow_eviction()).unwrap();
+    assert_eq!(allowing.with("job", async |_| ()).await, Ok(()));
+
+    redis::cli(&server, &["CONFIG", "SET", "maxmemory", "0"]).unwrap();
+    assert_eq!(locks.with("job", async |_| ()).await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_server_that_denies_time_needs_counter_tokens() {
+    let server = redis::start(&[]).unwrap();
+    let address = format!("127.0.0.1:{}", server.port());
+    redis::cli(&server, &["ACL", "SETUSER", "default", "-time"]).unwrap();
+
+    let mut locks = tenure_lite::redis(&address, RedisOptions::new()).unwrap();
+    let error = locks.with("job", async |_| ()).await.unwrap_err().to_string();
+    assert!(error.contains("+time") && error.contains("counter"), "{error}");
+
+    let mut counting = tenure_lite::redis(&address, RedisOptions::new().counter_tokens()).unwrap();
+    assert_eq!(counting.with("job", async |guard| guard.token().get()).await, Ok(1));
+}
+
+#[tokio::test]
 async fn an_error_says_why_the_connect_failed() {
     // The port is bound but does not listen, so connects are refused.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();

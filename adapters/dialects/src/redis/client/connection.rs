@@ -10,6 +10,7 @@ use super::{
     handshake::Handshake,
     options::Options,
     request::{BUFFER, LONGEST_NAME, check_name},
+    restart_check::RestartCheck,
     salt::Salt,
     session::{Need, Session},
     setup::Setup as _,
@@ -19,6 +20,7 @@ use crate::redis::{
     Answer, Ask as _, Layout,
     conversation::command,
     reservation::{self, InTurn},
+    restart::requested_ttl,
     script::HAS_CAUSES,
 };
 
@@ -38,6 +40,10 @@ const REPLY_SPACE: usize = BUFFER - LONGEST_NAME;
 /// failed. Each of their steps gets as long as a request, or up to 30 s while its reply keeps arriving.
 /// A connect that timed out gets twice as long the next time, up to 30 s. A host that blocks while it
 /// connects gets only the request's time.
+///
+/// Before the first acquire on each socket, it [checks for a restart](crate::redis::restart). At each
+/// [`Action::Close`], call [`renew_soon`](tenure_core::Lease::renew_soon) on the leases, so that they
+/// learn of a loss while acquires are held back. Firmware has no such check.
 pub struct Connection<T> {
     session: Session<WakeUps<T>>,
     buffer: [u8; BUFFER],
@@ -132,6 +138,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
         }
         if connection == self.number {
             self.read(bytes);
+            self.session.setup.restart_check.note_time(now);
         }
         self.advance(now);
     }
@@ -238,6 +245,19 @@ impl<T: AsRef<[u8]>> Connection<T> {
         }
     }
 
+    /// Sets [`Options::allow_eviction`]. A change replaces the socket, whose server was judged without it.
+    pub(super) fn set_allow_eviction(&mut self, allowed: bool) {
+        let options = &mut self.session.setup.handshake.options;
+        if options.allows_eviction != allowed {
+            options.allows_eviction = allowed;
+            self.session.restart();
+        }
+    }
+
+    pub(super) const fn restart_check(&mut self) -> &mut RestartCheck {
+        &mut self.session.setup.restart_check
+    }
+
     pub(super) const fn wake_ups(&mut self) -> &mut WakeUps<T> {
         &mut self.session.setup
     }
@@ -264,7 +284,13 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
     /// Returns whether a `SUBSCRIBE` or an `UNSUBSCRIBE` is still to be sent.
     pub(super) fn must_change_subscription(&self) -> bool {
-        self.session.is_ready() && self.session.setup.is_change_due()
+        let setup = &self.session.setup;
+        self.session.is_open() && setup.handshake.is_done() && setup.is_change_due()
+    }
+
+    /// Returns whether the socket has ended, and the host has yet to close it.
+    pub(super) fn must_close(&self) -> bool {
+        self.session.need() == Need::Close
     }
 
     pub(super) fn advance(&mut self, now: Instant) {
@@ -298,20 +324,21 @@ impl<T: AsRef<[u8]>> Connection<T> {
     /// they explain, because the host may stop polling at an event.
     pub(super) fn has_notice(&self) -> bool {
         let session = &self.session;
-        session.has_report()
-            || session.need() == Need::Close
-            || session.setup.handshake.warning().is_some()
+        session.has_report() || self.must_close() || session.setup.handshake.warning().is_some()
     }
 
     /// Returns the next action that is not an event. A wait ends at `alarm` at the latest.
     pub(super) fn next_action<E>(&mut self, alarm: Option<Instant>) -> Action<'_, E> {
+        if !self.has_notice() {
+            self.screen_acquire();
+        }
         if let Some(report) = self.session.take_report() {
             return Action::Error(self.session.explain(report, &mut self.buffer));
         }
         if let Some(issue) = self.session.setup.take_warning() {
             return Action::Warning(issue);
         }
-        if !self.is_busy() && self.must_change_subscription() {
+        if self.is_idle() && self.must_change_subscription() {
             self.session.setup.start_change();
         }
 
@@ -337,6 +364,24 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
         let alarm = self.session.alarm().min(alarm.unwrap_or(Instant::NEVER));
         Action::Wait((alarm != Instant::NEVER).then_some(alarm))
+    }
+
+    /// If an acquire is about to be sent, refuses it, holds it back, or puts the restart check before it.
+    fn screen_acquire(&mut self) {
+        let Some(ttl) = self.request.and_then(|(_, kind)| requested_ttl(kind)) else { return };
+        if !self.session.is_request_due() {
+            return;
+        }
+        if let Some(issue) = self.session.setup.refusal_of_acquires() {
+            return self.session.refuse(issue, self.has_renewed);
+        }
+
+        let now = self.session.now();
+        let WakeUps { handshake, restart_check, .. } = &mut self.session.setup;
+        restart_check.start_if_due();
+        if let Some(left) = restart_check.hold_back(now, &handshake.settings, ttl) {
+            self.session.hold_back(left);
+        }
     }
 
     #[inline(never)] // A command needs a lot of stack.

@@ -2,7 +2,22 @@ use core::{error, fmt};
 
 use tenure_core::ConfigError;
 
-use crate::redis::{DialectError, ErrorReply, layout::position, settings::SettingsIssue};
+use crate::redis::{
+    DialectError, ErrorReply, layout::position, restart::HELD_BACK, settings::SettingsIssue,
+};
+
+/// Whether the client looks for restarts, and so can give [`Error::HeldBack`]. Firmware saves the flash.
+pub(super) const HAS_RESTART_CHECK: bool = cfg!(not(target_os = "none"));
+
+/// Replaces the text of [`SettingsIssue::EvictsAtLimit`], whose advice is for an address. Rust and C
+/// both have `allow_eviction` in the name of their option.
+const EVICTS_AT_LIMIT: &str = if cfg!(target_os = "none") {
+    "volatile-* evicts held locks: set noeviction, or the option allow_eviction"
+} else {
+    "maxmemory-policy is volatile-*, so at its memory limit the server evicts held locks: give \
+     locks a separate server, or set noeviction, with which a full cache refuses writes; to accept \
+     the risk of two holders, set the client's option allow_eviction"
+};
 
 /// Why a request or a connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +49,8 @@ pub enum Error<'a> {
         /// Whether the connection ended. Otherwise the rest did not come in time.
         is_closed: bool,
     },
+    /// The acquire was not sent, because the server has [just restarted](crate::redis::restart).
+    HeldBack,
 }
 
 impl Error<'static> {
@@ -50,7 +67,10 @@ impl<'a> Error<'a> {
     pub const fn message_parts(&self) -> [&'a str; 2] {
         let message = match self {
             Self::Server { text, .. } => return ["Redis replied: ", text],
+            Self::Unsafe(SettingsIssue::EvictsAtLimit(_)) => EVICTS_AT_LIMIT,
             Self::Unsafe(issue) => issue.text(),
+            Self::HeldBack if HAS_RESTART_CHECK => HELD_BACK,
+            Self::HeldBack => "",
             Self::Cluster => {
                 "the server is in a Redis cluster, which the sans-IO connection does not support: \
                  use a single server"

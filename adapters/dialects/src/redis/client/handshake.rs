@@ -63,7 +63,7 @@ pub struct Handshake<T> {
     damaged: u8,
     /// The field of `HELLO` whose value comes next.
     field: Field,
-    settings: Settings,
+    pub(super) settings: Settings,
     /// The last server that passed the self-check.
     accepted: Option<AcceptedServer>,
 }
@@ -114,9 +114,11 @@ impl<T: AsRef<[u8]>> Handshake<T> {
         }
     }
 
-    /// Returns the accepted server's next unreported warning.
+    /// Returns the accepted server's next unreported warning. An issue that refuses acquires is
+    /// instead the error of each acquire.
     pub(super) fn warning(&self) -> Option<SettingsIssue> {
-        self.accepted.and_then(|server| server.settings.concerns().nth(server.reported))
+        let server = self.accepted.as_ref()?;
+        server.settings.concerns().filter(|issue| !issue.is_unsafe()).nth(server.reported)
     }
 
     /// Returns whether to send one command at a time from now on. A half-duplex line, or a UART
@@ -353,6 +355,10 @@ impl<T: AsRef<[u8]>> Setup for Handshake<T> {
     /// The address has led to a primary before.
     fn expects_failover(&self) -> bool {
         self.accepted.is_some()
+    }
+
+    fn refusal_of_acquires(&self) -> Option<SettingsIssue> {
+        self.settings.refusal_of_acquires()
     }
 
     fn take_warning(&mut self) -> Option<SettingsIssue> {

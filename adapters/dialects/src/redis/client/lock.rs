@@ -9,11 +9,12 @@ use tenure_core::{
 use super::{
     action::Action,
     connection::Connection,
-    error::UsageError,
+    error::{HAS_RESTART_CHECK, UsageError},
     options::Options,
     request::{check_entropy, check_name},
     reserving::Reserving,
 };
+use crate::redis::restart::RunId;
 
 /// An exclusive lock with its own [`Connection`].
 ///
@@ -127,6 +128,22 @@ impl<T: AsRef<[u8]>> Lock<T> {
         if enabled {
             self.connection.use_resp3();
         }
+        Ok(())
+    }
+
+    /// Sets [`Options::counter_tokens`] between two acquires. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn set_counter_tokens(&mut self, enabled: bool) -> Result<(), UsageError> {
+        self.check_idle()?;
+        self.connection.wake_ups().handshake.options.clock_tokens = !enabled;
+        Ok(())
+    }
+
+    /// Sets [`Options::allow_eviction`] between two acquires. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn set_allow_eviction(&mut self, enabled: bool) -> Result<(), UsageError> {
+        self.check_idle()?;
+        self.connection.set_allow_eviction(enabled);
         Ok(())
     }
 
@@ -246,6 +263,18 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.lease.remember(token);
     }
 
+    /// Returns the server's run at the last check for a restart. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub fn known_run(&mut self) -> Option<RunId> {
+        self.connection.restart_check().known_run()
+    }
+
+    /// Takes the [`known_run`](Self::known_run) of an earlier lock. For `tenure-lite`; not a stable API.
+    #[doc(hidden)]
+    pub const fn remember_run(&mut self, run: RunId) {
+        self.connection.restart_check().remember(run);
+    }
+
     /// Returns the cause of the last refusal, once. For `tenure-lite`; not a stable API.
     #[doc(hidden)]
     pub const fn take_refusal(&mut self) -> Option<Refusal> {
@@ -343,6 +372,10 @@ impl<T: AsRef<[u8]>> Lock<T> {
             self.is_gone = true;
         }
         self.lease.handle_reply_first(now, input);
+        // The server may have restarted, and forgotten the lease.
+        if HAS_RESTART_CHECK && self.connection.must_close() {
+            self.lease.renew_soon();
+        }
 
         let wake_ups = self.connection.wake_ups();
         let is_busy = matches!(input, Input::Reply { reply: Reply::Busy { .. }, .. });

@@ -137,6 +137,10 @@ impl<S: Setup> Setup for Marked<S> {
         true
     }
 
+    fn refusal_of_acquires(&self) -> Option<SettingsIssue> {
+        self.inner.refusal_of_acquires()
+    }
+
     fn take_warning(&mut self) -> Option<SettingsIssue> {
         self.inner.take_warning()
     }

@@ -5,6 +5,9 @@
 //! prefix, load scripts and decide when to reconnect. The host supplies a socket, a clock and random
 //! bytes, and does what each [`Action`] says.
 //!
+//! They refuse acquires on a server that [evicts held locks](Options::allow_eviction). Except in firmware,
+//! they also hold acquires back after a [restart](super::restart). Renewals and releases go on.
+//!
 //! Waiters poll, and a [`Lock`] can also be [woken by a release](Lock::set_wake_ups). There is no
 //! support for a cluster, Sentinel, the fair queue or the turnstile, so overlapping readers can starve
 //! a waiter. `docs/guide/embedding.md` in Tenure's repository has complete drivers.
@@ -41,6 +44,7 @@ mod options;
 mod reader;
 mod request;
 mod reserving;
+mod restart_check;
 mod salt;
 mod session;
 mod setup;

@@ -13,8 +13,8 @@ pub struct Options<T> {
     pub(super) password: Option<T>,
     pub(super) database: u32,
     prefix: Option<T>,
-    clock_tokens: bool,
-    allows_eviction: bool,
+    pub(super) clock_tokens: bool,
+    pub(super) allows_eviction: bool,
 }
 
 impl<T: AsRef<[u8]>> Options<T> {
@@ -63,6 +63,9 @@ impl<T: AsRef<[u8]>> Options<T> {
 
     /// Accepts a server that evicts held locks at its memory limit, like `?allow_eviction=true` in an
     /// address. A lock can then have two holders.
+    ///
+    /// Without it, acquires are refused on a server that has a `maxmemory-policy` of `volatile-*`, unless
+    /// it shows that it has no memory limit. `allkeys-*` is refused in any case.
     pub fn allow_eviction(self) -> Self {
         Self { allows_eviction: true, ..self }
     }

@@ -13,13 +13,13 @@ use super::{
     request::{Request, encode_in, encode_script},
     setup::Setup,
 };
-use crate::redis::{Command, ErrorReply, settings::SettingsIssue};
+use crate::redis::{Command, ErrorReply, restart, settings::SettingsIssue};
 
 /// The upper limit of an adaptive timeout, in microseconds.
 const LONGEST_STEP: u64 = 30_000_000;
 
-/// The minimum time between two reconnects for a missing permission, in microseconds. A lock that
-/// the user may never take would otherwise keep interrupting the others on its socket.
+/// The minimum time between two reconnects for a missing permission or a refused acquire, in
+/// microseconds. A lock that may never be taken would otherwise keep interrupting the others on its socket.
 const RELOGIN_INTERVAL: u64 = 30_000_000;
 
 /// A [`Connection`](super::Connection) whose owner keeps the buffer and the request's content.
@@ -158,6 +158,10 @@ impl<S: Setup> Session<S> {
         self.request_deadline().min(self.step_deadline)
     }
 
+    pub(super) const fn now(&self) -> Instant {
+        self.now
+    }
+
     pub(super) fn request_deadline(&self) -> Instant {
         self.request.map_or(Instant::NEVER, |it| it.deadline())
     }
@@ -223,6 +227,30 @@ impl<S: Setup> Session<S> {
             self.abandon();
         }
         self.finish(None);
+    }
+
+    /// Returns whether the next write would be the first of the request.
+    pub fn is_request_due(&self) -> bool {
+        self.need() == Need::Write && self.setup.is_done() && !self.has_sent()
+    }
+
+    /// Fails an acquire that [is due](Self::is_request_due), for the setup's
+    /// [`refusal_of_acquires`](Setup::refusal_of_acquires).
+    ///
+    /// That ends the socket, so that the next acquire finds a setting that has been corrected. A socket
+    /// that `serves_holders` is ended only now and then.
+    pub fn refuse(&mut self, issue: SettingsIssue, serves_holders: bool) {
+        self.report(Error::Unsafe(issue), 0);
+        self.finish(Some(Failure::Refused { permanent: true, retry_after: None }));
+        if !serves_holders || self.take_relogin() {
+            self.abandon();
+        }
+    }
+
+    /// Fails an acquire that [is due](Self::is_request_due), and that may be sent after the time `left`.
+    pub(super) fn hold_back(&mut self, left: Duration) {
+        self.report(Error::HeldBack, 0);
+        self.finish(Some(restart::failure(left)));
     }
 
     /// Returns the request's failure, once.
@@ -450,7 +478,8 @@ impl<S: Setup> Session<S> {
             | Error::Closed
             | Error::Timeout
             | Error::Garbled
-            | Error::Incomplete { .. } => (None, false),
+            | Error::Incomplete { .. }
+            | Error::HeldBack => (None, false),
         };
 
         // Of two errors between two polls, a server's text is the more useful, or else the later.

@@ -81,6 +81,11 @@ pub trait Setup {
         false
     }
 
+    /// Returns the reason to send no acquire on this socket, although other requests may be sent.
+    fn refusal_of_acquires(&self) -> Option<SettingsIssue> {
+        None
+    }
+
     /// Returns the next warning that has not been reported.
     fn take_warning(&mut self) -> Option<SettingsIssue> {
         None

@@ -12,16 +12,18 @@ use super::{
     handshake::Handshake,
     reader::{Kind, Piece, Reader},
     request::{LOCK_INFIX, LONGEST_NAME, encode},
+    restart_check::RestartCheck,
     setup::Setup,
 };
 use crate::redis::{
     CHANNEL, ErrorReply, Namespace, namespace::write, resp::Malformed, settings::SettingsIssue,
 };
 
-/// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, so that the session times
-/// them and sends no request meanwhile.
+/// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, and for the [`RestartCheck`],
+/// so that the session times them and sends no request meanwhile.
 pub(super) struct WakeUps<T> {
     pub(super) handshake: Handshake<T>,
+    pub(super) restart_check: RestartCheck,
     /// Whether the lock is waiting, and should be subscribed.
     pub(super) is_wanted: bool,
     subscription: Subscription,
@@ -60,8 +62,13 @@ enum Push {
 
 impl<T: AsRef<[u8]>> WakeUps<T> {
     pub(super) fn new(handshake: Handshake<T>) -> Self {
-        let subscription = Subscription::default();
-        Self { handshake, is_wanted: false, subscription, buffer: [0; LONGEST_NAME + LOCK_INFIX] }
+        Self {
+            handshake,
+            restart_check: RestartCheck::new(),
+            is_wanted: false,
+            subscription: Subscription::default(),
+            buffer: [0; LONGEST_NAME + LOCK_INFIX],
+        }
     }
 
     /// Returns whether to send `SUBSCRIBE` or `UNSUBSCRIBE` now.
@@ -145,11 +152,12 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
 
     fn restart(&mut self) {
         self.handshake.restart();
+        self.restart_check.reset();
         self.subscription = Subscription::default();
     }
 
     fn is_done(&self) -> bool {
-        self.handshake.is_done() && !self.is_changing()
+        self.handshake.is_done() && !self.is_changing() && !self.restart_check.is_in_flight()
     }
 
     fn is_resumed(&self) -> bool {
@@ -158,6 +166,9 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
 
     #[inline(never)] // Keeps the channel off the stack while a script is encoded.
     fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
+        if self.restart_check.is_in_flight() {
+            return self.restart_check.encode(self.handshake.options.namespace(), from, buffer);
+        }
         if !self.is_changing() {
             return self.handshake.encode(from, buffer);
         }
@@ -172,6 +183,10 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
     }
 
     fn read(&mut self, piece: Piece, text: &[u8]) -> Result<bool, Error<'static>> {
+        if self.restart_check.is_in_flight() {
+            self.restart_check.read(piece, text, &self.handshake.settings)?;
+            return Ok(true);
+        }
         if !self.is_changing() {
             return self.handshake.read(piece, text);
         }
@@ -205,6 +220,10 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
 
     fn expects_failover(&self) -> bool {
         self.handshake.expects_failover()
+    }
+
+    fn refusal_of_acquires(&self) -> Option<SettingsIssue> {
+        self.handshake.refusal_of_acquires()
     }
 
     fn take_warning(&mut self) -> Option<SettingsIssue> {

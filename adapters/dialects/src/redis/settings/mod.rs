@@ -226,6 +226,12 @@ impl Settings {
         self.failover().is_some()
     }
 
+    /// Returns whether a Sentinel is known to monitor the server.
+    #[must_use]
+    pub const fn is_watched(&self) -> bool {
+        matches!(self.watched, Some(true))
+    }
+
     /// Returns every reason to refuse the server, followed by every warning.
     pub fn concerns(&self) -> impl Iterator<Item = SettingsIssue> + use<> {
         let hidden = Some(SettingsIssue::EvictionHidden);

@@ -65,7 +65,7 @@ async fn the_prefix_and_clock_tokens_apply() {
     let server = start(&[]).unwrap();
     let url = format!("{}/2", url(&server));
     let connection = connect(&url).await;
-    let options = RedisOptions::new().prefix("shop:".into()).unwrap().clock_tokens();
+    let options = RedisOptions::new().prefix("shop:".into()).unwrap();
     let locks = unhurried(tenure_lite::redis_rs(connection.clone(), options));
 
     // A token from the server's clock is far higher than any from a counter.
@@ -99,6 +99,20 @@ async fn an_unsafe_server_is_refused_until_it_is_corrected() {
             assert_eq!(locks.try_with("job", async |_| ()).await, Ok(()));
         }
     }
+}
+
+#[tokio::test]
+async fn a_server_that_evicts_locks_needs_the_option() {
+    let server = start(&["--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru"]).unwrap();
+    let locks = client(&url(&server)).await;
+    assert!(refusal(&locks).await.contains("option allow_eviction"));
+
+    let options = RedisOptions::new().allow_eviction().counter_tokens();
+    let allowing = unhurried(tenure_lite::redis_rs(connect(&url(&server)).await, options));
+    assert_eq!(allowing.try_with("job", async |guard| guard.token().get()).await, Ok(1));
+
+    cli(&server, &["CONFIG", "SET", "maxmemory", "0"]).unwrap();
+    assert_eq!(locks.try_with("job", async |_| ()).await, Ok(()));
 }
 
 #[tokio::test]

@@ -44,6 +44,8 @@ struct Socket {
     awaited: usize,
     /// How many of `AUTH`, `SELECT` and `INFO replication` have succeeded.
     passed: u8,
+    /// When acquires may be sent, once the check for a restart has been answered.
+    acquires_from: Option<Instant>,
     is_resp3: bool,
     /// The channel that it is subscribed to.
     channel: Option<String>,
@@ -178,6 +180,8 @@ impl Network {
             |script: Script| [script.sha1, script.source].map(str::as_bytes).contains(&words[1]);
         let acquires = || runs(Script::ACQUIRE) || runs(Script::WAITER);
         if nonce.is_some() {
+            let is_due = socket.acquires_from.is_some_and(|from| from <= now);
+            assert!(!acquires() || is_due || self.is_garbled, "an acquire was not held back");
             socket.key = word(3).into();
         }
         socket.publish(source);
@@ -205,6 +209,14 @@ impl Network {
                 assert!(self.is_garbled || socket.is_resp3, "a subscription in RESP2");
                 socket.channel = (word(0) == "SUBSCRIBE").then(|| word(1).into());
                 push(&word(0).to_lowercase(), &word(1), ":1\r\n")
+            }
+            (13, b"EVAL", None, _) if runs(Script::RESTART) => {
+                socket.acquires_from = Some(expiry);
+                bulk("restarted 00000000000000bb 0")
+            }
+            (_, b"EVAL", None, _) if runs(Script::RESTART) => {
+                socket.acquires_from = Some(now);
+                bulk("running 00000000000000aa 0")
             }
             (_, b"EVALSHA", None, _) => bulk("gone"),
             (_, _, None, _) => "*0\r\n".to_owned(),
