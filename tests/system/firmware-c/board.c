@@ -83,6 +83,12 @@ void report(const char *text, uint32_t number)
     send_frame(REPORT, number, text, strlen(text));
 }
 
+void report_token(const char *text, uint64_t token)
+{
+    report(text, (uint32_t)(token >> 32));
+    report(text, (uint32_t)token);
+}
+
 uint32_t current_stack(void)
 {
     uint32_t *in_use;

@@ -21,7 +21,9 @@ void send_frame(uint32_t kind, uint32_t number, const void *bytes, size_t length
 /* Waits for a frame of up to 256 bytes. Returns false if none has begun at `until`. */
 bool receive_frame(frame *header, uint8_t *bytes, uint64_t until);
 
+/* A report's frame has no room for a token, so that takes two: its high half, and then its low half. */
 void report(const char *text, uint32_t number);
+void report_token(const char *text, uint64_t token);
 
 /* The bytes of stack that the caller and its callers use. */
 uint32_t current_stack(void);

@@ -31,7 +31,7 @@ int main(void)
 
         status = tenure_lock_acquire(&lock, TENURE_LOCK_FOREVER, TENURE_LOCK_FOREVER);
         if (status == TENURE_LOCK_OK) {
-            report("acquired", tenure_lock_token(&lock));
+            report_token("acquired", tenure_lock_token(&lock));
             while (status == TENURE_LOCK_OK && command.kind != RELEASE)
                 status = tenure_lock_service(&lock, SERVICE_MS);
 

@@ -1,5 +1,5 @@
-//! Tests that the example drivers and `tenure run` exclude each other, with a login, a database, a
-//! prefix and clock tokens.
+//! Tests that the example drivers and `tenure run` exclude each other, with a login, a database and a
+//! prefix.
 
 use std::{
     fs,
@@ -27,7 +27,7 @@ const EXIT_BUSY: i32 = 75;
 /// Returns one test for the C driver and one for the Python host of the WebAssembly module.
 pub(super) fn beside_the_command() -> Result<[Test; 2]> {
     // Edit the C driver's arguments: the user, the password, the database, the prefix and the flag
-    // for clock tokens. Each string is followed by its length.
+    // `clock_tokens`, which has no effect. Each string is followed by its length.
     let default_options = r#""", 0, "", 0, 0, "", 0, 0"#;
     let options = r#""app", 3, "secret", 6, 2, "shop:", 5, 1"#;
     let source = edited("driver.c", &[(default_options, options)])?;
@@ -78,6 +78,8 @@ fn exclude(driver: &Command) -> Result<()> {
     // The command holds the lock, and the driver waits for it.
     let mut holder = run("echo held; cat")?;
     ensure!(lines(&mut holder)?.next().is_some(), "the command got no lock");
+    let counter = || redis::cli(&server, &["-n", "2", "GET", "shop:__tenure:1:token"]);
+    let commands_token = counter()?;
     redis::cli(&server, &["CONFIG", "RESETSTAT"])?;
 
     // The driver's arguments are the port, the TTL in ms, the number of steps and the lock's name.
@@ -91,15 +93,15 @@ fn exclude(driver: &Command) -> Result<()> {
         Ok(redis::cli(&server, &["INFO", "commandstats"])?.contains("cmdstat_pttl"))
     })?;
 
-    // Only the command has been granted the lock so far, so the token counter is 1.
-    ensure!(redis::cli(&server, &["-n", "2", "GET", "shop:__tenure:1:token"])? == "1");
+    ensure!(counter()? == commands_token, "the driver got a token beside the command");
 
     // `wait` closes the command's input, which ends its job. The driver then gets the lock.
     ensure!(holder.wait()?.success(), "the command lost its lock");
     let mut output = lines(&mut driver)?;
     let first = output.next().context("the driver got no lock")?;
     let token: u64 = first.trim_start_matches("step job ").parse()?;
-    ensure!(token > 10_u64.pow(15), "{token} is not a clock token");
+    ensure!(token > commands_token.parse()?, "{token} does not follow {commands_token}");
+    ensure!(token.to_string() == counter()?, "{token} is not the token that was granted");
     ensure!(run("true")?.wait()?.code() == Some(EXIT_BUSY), "the command ran beside the driver");
 
     // The driver must stop when its lock disappears.

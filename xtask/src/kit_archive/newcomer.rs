@@ -57,7 +57,7 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     let state = tempfile::tempdir()?;
     let rival = |script| tenure_run(&server, state.path(), script);
 
-    // The command holds the lock with token 1, and the program must wait for it.
+    // The command holds the lock, and the program must wait for it.
     let mut holder =
         rival("echo held; cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut lines = BufReader::new(holder.stdout.take().context("no output")?).lines();
@@ -76,7 +76,8 @@ fn excludes_the_command(program: &Path) -> Result<()> {
     // After the command's release, the program gets the next token.
     let mut steps = BufReader::new(hold.stdout.take().context("no output")?).lines();
     let first = steps.next().context("the program got no lock")??;
-    ensure!(first == "step 0 with token 2", "the program printed {first}");
+    let token: u64 = redis::cli(&server, &["GET", "__tenure:1:token"])?.parse()?;
+    ensure!(first == format!("step 0 with token {token}"), "the program printed {first}");
 
     // The program is paused, so it cannot finish before the command has tried. `timeout` leads its
     // process group.
@@ -88,7 +89,8 @@ fn excludes_the_command(program: &Path) -> Result<()> {
 
     // The program does the other nine of its ten steps, and releases the lock.
     ensure!(steps.count() == 9 && hold.wait()?.success(), "the program did not finish its work");
-    ensure!(output(&mut rival("echo $TENURE_TOKEN"))?.trim() == "3", "the lock was not released");
+    let next: u64 = output(&mut rival("echo $TENURE_TOKEN"))?.trim().parse()?;
+    ensure!(next > token, "the token {next} does not follow {token}");
     Ok(())
 }
 

@@ -34,7 +34,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     let device = Device::start(firmware, Some(server.port()))?;
     let main_stack = device.reports("stack of main")?;
     device.send(ACQUIRE, 0, &[1; 16])?;
-    let first = device.reports("acquired")?;
+    let first = device.reports_token("acquired")?;
 
     // Drop the device's connection, so that its first renewal must connect and log in again.
     admin(&["CLIENT", "KILL", "TYPE", "normal"])?;
@@ -51,7 +51,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
     device.reports("released")?;
     device.reports("stack")?;
 
-    let second: u32 = output(&mut rival)?.trim().parse()?;
+    let second: u64 = output(&mut rival)?.trim().parse()?;
 
     // The device then waits for another lock, until the release wakes it.
     let mut holder = run("pump", "cat").stdin(Stdio::piped()).spawn()?;
@@ -66,7 +66,7 @@ pub(super) fn run(firmware: &Path) -> Result<[u32; 2]> {
         Ok(clients.lines().any(|it| it.contains(" sub=1 ") && it.contains(" cmd=eval")))
     })?;
     ensure!(holder.wait()?.success(), "the rival lost its lock");
-    let third = device.reports("acquired")?;
+    let third = device.reports_token("acquired")?;
     ensure!(first < second && second < third, "tokens out of order: {first}, {second}, {third}");
 
     // The lock disappears, so the device must stop and report the loss.

@@ -68,6 +68,13 @@ impl Device {
         Ok(number)
     }
 
+    /// Like [`reports`](Self::reports), for the two halves of a token.
+    pub(super) fn reports_token(&self, wanted: &str) -> Result<u64> {
+        let high = self.reports(wanted)?;
+        let low = self.reports(wanted)?;
+        Ok(u64::from(high) << 32 | u64::from(low))
+    }
+
     /// Fails if the device reports anything or stops within `time`.
     pub(super) fn stays_silent(&self, time: Duration) -> Result<()> {
         let report = self.reports.recv_timeout(time);
