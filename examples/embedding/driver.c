@@ -38,7 +38,7 @@ static int run(uint16_t port, uint64_t ttl, int steps, const char *name) {
     uint64_t value, until, token = 0, left = 0, leave_by = TENURE_NEVER;
     uint64_t timeout = (ttl < 30000 ? ttl / 6 : 5000) * 1000; // The default attempt timeout.
     if (getentropy(entropy, sizeof entropy) != 0) return perror("getentropy"), 2;
-    // After the TTL and the grace period: the user, the password, the database, the prefix and clock tokens.
+    // After the TTL and the grace period: the user, the password, the database, the prefix and an unused flag.
     tenure_result error = tenure_redis_lock_init(&lock, name, strlen(name), ttl * 1000, TENURE_NEVER, "", 0, "", 0, 0, "", 0, 0);
     if (!error) error = tenure_redis_lock_set_wake_ups(&lock, 1);
     if (!error) error = tenure_redis_lock_acquire(&lock, now(), entropy, TENURE_NEVER);
