@@ -256,7 +256,13 @@ static void a_release_gives_up_after_one_attempt(void) {
 }
 
 static void lost_data_is_noticed_after_a_release_that_gave_up(void) {
-    tenure_lock *lock = hold(&first, "restarted");
+    // Only counted tokens go back, and only under a prefix that has had no others.
+    prepare(&first, "restarted");
+    first.options.prefix = "lost:";
+    first.options.counter_tokens = true;
+    tenure_lock *lock = &first.lock;
+    CHECK(tenure_lock_init(lock, &first.options) == TENURE_LOCK_OK);
+    CHECK(tenure_lock_acquire(lock, 0, FOREVER) == TENURE_LOCK_OK);
     first.host.blocks_sends = true;
     CHECK(tenure_lock_release(lock, FOREVER) == TENURE_LOCK_OK);
 

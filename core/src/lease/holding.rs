@@ -133,8 +133,10 @@ impl Lease {
             && let RequestState::At(planned) = self.ttl_request
         {
             let last_sent = deadline.before(self.config.usable_micros(ttl));
-            let soon = last_sent.timer_after(SHORTEST_RENEWAL_INTERVAL).max(self.now);
-            self.ttl_request = RequestState::At(planned.min(soon));
+            let soon = planned.min(last_sent.timer_after(SHORTEST_RENEWAL_INTERVAL));
+            // Only `handle` makes a timer due, and `poll` may come first.
+            self.ttl_request =
+                if soon <= self.now { RequestState::Due } else { RequestState::At(soon) };
         }
     }
 
