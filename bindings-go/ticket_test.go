@@ -58,7 +58,9 @@ func TestAFailedDetachKeepsTheLease(t *testing.T) {
 
 func TestATicketIsNeverPrinted(t *testing.T) {
 	f := onRedis(t)
-	ticket, err := f.take("lock").Detach()
+	lease := f.take("lock")
+	shown := fmt.Sprintf(`"ticket":"ticket for token %d"`, lease.Token())
+	ticket, err := lease.Detach()
 	f.ok(err)
 	var output bytes.Buffer
 	for _, value := range []any{ticket, &ticket, struct{ hidden tenure.Ticket }{ticket}, struct{ Shown tenure.Ticket }{ticket}} {
@@ -67,6 +69,6 @@ func TestATicketIsNeverPrinted(t *testing.T) {
 		slog.New(slog.NewJSONHandler(&output, nil)).Info("", "ticket", value)
 	}
 	f.require(!strings.Contains(output.String(), ticket.Expose()[20:40]), "%s", &output)
-	f.require(strings.Contains(output.String(), `"ticket":"ticket for token 1"`), "%s", &output)
+	f.require(strings.Contains(output.String(), shown), "%s", &output)
 	f.is(errorOf(json.Marshal(ticket)), tenure.ErrInvalidArgument, "Expose")
 }

@@ -158,19 +158,21 @@ def test_a_redlock_commits_only_while_a_majority_has_its_lease(till, redlock_url
     assert till.committed() == total
 
 
-def test_a_rival_with_the_same_token_rolls_back(till, redis_store, redis_client, redis_url):
-    till.store = redis_store
+def test_a_rival_with_the_same_token_rolls_back(till, redis_client, redis_url, name):
+    # Only tokens that count can repeat. They need a counter of their own.
+    prefix = f"{name}:"
+    url = f"{redis_url}?tokens=counter&prefix={prefix}"
+    till.store = tenure.connect(url)
     till.lock().acquire().release()
-    replica = {key: redis_client.dump(key) for key in redis_client.keys("__tenure:*")}
+    counter = f"{prefix}__tenure:1:token"
+    replicated = redis_client.get(counter)
 
-    with tenure.connect(redis_url) as other:
+    with till.store, tenure.connect(url) as other:
         with pytest.raises(tenure.LeaseLost, match="rolled back"), till.atomic():
             lease = till.locked_deposit(ttl=600)
             # A failover to a replica that has not received the grant.
-            redis_client.delete(till.name)
-            for key, value in replica.items():
-                if value is not None and redis_client.ttl(key) == -1:
-                    redis_client.restore(key, 0, value, replace=True)
+            redis_client.delete(*redis_client.keys(f"{prefix}__tenure:1:lock:*"))
+            redis_client.set(counter, replicated)
             rival = in_thread(other.lock(till.name).acquire)
         assert (rival.token, till.committed()) == (lease.token, 0)
         assert rival.release()

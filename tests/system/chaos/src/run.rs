@@ -30,16 +30,6 @@ const WORKERS: usize = 8;
 /// The store whose server is flushed during the run.
 const FLUSHED: &str = "redis";
 
-/// The initial token counter of the flushed store, as on a server that has been in use.
-///
-/// After the flush, the counter restarts at 1 and so repeats no token of this run before it is
-/// repaired. No fence can tell two holders of one token apart (`Fencing::LostWithData`).
-const INITIAL_COUNTER: u64 = 1_000_000;
-
-/// How far the repaired counter is above the highest reported token. Some tokens may have been
-/// granted and not yet reported.
-const REPAIR_MARGIN: u64 = 1_000;
-
 /// The token of the final read, after which nobody can write. Azurite would round a higher one, as
 /// JavaScript does.
 const FINAL_TOKEN: Token = Token::new(1 << 52).expect("a token");
@@ -83,8 +73,8 @@ struct Scenario {
     flushed: Vec<String>,
     /// The period, in microseconds, in which a lease that the server has lost may still be in use.
     unsafe_period: Range<u64>,
-    /// The value that the token counter was set to after the flush.
-    repaired_counter: u64,
+    /// The last token before the flush.
+    last_flushed_token: u64,
 }
 
 impl Scenario {
@@ -101,9 +91,6 @@ impl Scenario {
         let ttl = pace(store).ttl.max(min_ttl);
         let registers =
             all_registers(store, register, resource).iter().map(|(name, _)| *name).collect();
-        if store == FLUSHED {
-            set_counter(&servers[0], INITIAL_COUNTER)?;
-        }
 
         let path = folder.path().display().to_string();
         let worker_command = move |ports: &[u16], number: usize| {
@@ -122,7 +109,7 @@ impl Scenario {
             registers,
             flushed: Vec::new(),
             unsafe_period: 0..0,
-            repaired_counter: 0,
+            last_flushed_token: 0,
         })
     }
 
@@ -247,24 +234,20 @@ impl Scenario {
         Ok(())
     }
 
-    /// Deletes all of the server's data, and repairs its token counter a second later.
-    async fn flush(&mut self) -> Result<()> {
+    /// Deletes all of the server's data.
+    fn flush(&mut self) -> Result<()> {
         let from = now();
         self.testbed.faults.push((from, Fault::Flush));
-        let flush = "local text = redis.call('GET', KEYS[1]) redis.call('FLUSHALL') return text";
-        self.flushed.push(cli(&self.testbed.servers[0], &["EVAL", flush, "1", "register"])?);
-        self.unsafe_period = from..now() + u64::try_from(TTL.as_micros())?;
+        let flush = "local token, text = redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]) \
+                     redis.call('FLUSHALL') return token .. ' ' .. (text or '')";
+        let command = ["EVAL", flush, "2", "__tenure:1:token", "register"];
+        let reply = cli(&self.testbed.servers[0], &command)?;
 
-        sleep(Duration::from_secs(1)).await;
-        let tokens = self
-            .testbed
-            .log
-            .events()
-            .iter()
-            .map(|(_, event)| token(&event.entry))
-            .collect::<Result<Vec<_>>>();
-        self.repaired_counter = tokens?.into_iter().max().unwrap_or_default() + REPAIR_MARGIN;
-        set_counter(&self.testbed.servers[0], self.repaired_counter)
+        let (token, text) = reply.split_once(' ').unwrap_or((&reply, ""));
+        self.last_flushed_token = token.parse()?;
+        self.flushed.push(text.to_owned());
+        self.unsafe_period = from..now() + u64::try_from(TTL.as_micros())?;
+        Ok(())
     }
 
     /// Kills the primary, and waits until its replica is promoted.

@@ -57,8 +57,10 @@ fn the_shell_example_acquires_and_releases() -> Result<()> {
     let url = url("redis", &[server.port()]);
     let shell = Shell::for_page(README, &[(REDIS, url.clone())])?;
 
-    assert_eq!(shell.run(&shell_example()?)?, "working with token 1\n");
-    assert_eq!(next_token(&url)?, 2);
+    let printed = shell.run(&shell_example()?)?;
+    let token = last_token(&server)?;
+    assert_eq!(printed, format!("working with token {token}\n"));
+    assert!(next_token(&url)? > token);
     Ok(())
 }
 
@@ -93,7 +95,8 @@ mod rust {
         let url = URL.get_or_init(|| super::url("redis", &[server.port()]));
 
         main()?;
-        assert_eq!(super::next_token(url)?, 2);
+        let token = super::last_token(&server)?;
+        assert!(super::next_token(url)? > token);
         Ok(())
     }
 }
@@ -117,6 +120,11 @@ mod rust_with_a_limit {
 fn shell_example() -> Result<String> {
     let mut blocks = markdown::blocks(&page(README)?).into_iter();
     Ok(blocks.find(|block| block.heading == "Shell").context("no shell example")?.code)
+}
+
+/// Returns the token of the server's last grant, and fails if there was none.
+fn last_token(server: &tenure_servers::Server) -> Result<u64> {
+    Ok(redis::cli(server, &["GET", "__tenure:1:token"])?.parse()?)
 }
 
 /// Acquires the examples' lock, which must be free, and returns its token.

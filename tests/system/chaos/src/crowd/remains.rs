@@ -116,7 +116,8 @@ impl Remains {
     fn redis(&mut self, server: &Server) -> Result<()> {
         let keys = cli(server, &["KEYS", "*"])?;
         let counter = Layout::Cluster.counter(LOCK.as_bytes());
-        let kept = ["__tenure:1:token", str::from_utf8(counter.as_bytes())?, "__tenure:1:quorum"];
+        let counter = str::from_utf8(counter.as_bytes())?;
+        let kept = ["__tenure:1:token", counter, "__tenure:1:run", "__tenure:1:quorum"];
         self.only(&kept, "the key", keys.lines());
 
         let connections = cli(server, &["CLIENT", "LIST"])?;

@@ -7,6 +7,7 @@
 
 mod certificate_files;
 mod checks;
+mod redis_defaults;
 mod redis_server;
 mod sql_clients;
 #[path = "../../../../../cli/tests/support/mod.rs"]

@@ -39,7 +39,16 @@ const TERM_BY: u64 = 3_000;
 
 /// Returns the arguments for `tenure run` on `server`.
 fn run<'a>(server: &Server, options: &[&'a str], command: &[&'a str]) -> Vec<String> {
-    let words = ["run".to_owned(), "--store".to_owned(), server.url()];
+    run_on(server.url(), options, command)
+}
+
+/// Like [`run`], with tokens that go back when the server loses its data.
+fn run_counting<'a>(server: &Server, options: &[&'a str], command: &[&'a str]) -> Vec<String> {
+    run_on(server.url() + "?tokens=counter", options, command)
+}
+
+fn run_on<'a>(url: String, options: &[&'a str], command: &[&'a str]) -> Vec<String> {
+    let words = ["run".to_owned(), "--store".to_owned(), url];
     let rest = options.iter().chain(&["--"]).chain(command).map(ToString::to_string);
     words.into_iter().chain(rest).collect()
 }
@@ -187,17 +196,19 @@ fn killed_holders_lease_expires_after_its_ttl() {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "job"];
-    let script = "sleep 1000 & echo $!; echo $$; wait";
+    let script = "echo $TENURE_TOKEN; sleep 1000 & echo $!; echo $$; wait";
     let mut holder = home.start(run(&server, &options, &["bash", "-c", script]));
+    let token: u64 = holder.line().parse().unwrap();
     let pids = [holder.line(), holder.line()];
     let mut next = home.start(run(&server, &options, &["sh", "-c", "echo $TENURE_TOKEN"]));
-    assert!(next.expect_stderr("waiting for \"job\": held by pid").contains("(token 1)"));
+    let waiting = next.expect_stderr("waiting for \"job\": held by pid");
+    assert!(waiting.contains(&format!("(token {token})")), "{waiting}");
     holder.signal(Signal::SIGKILL);
     assert_eq!(holder.rest(), [""; 0], "the command ends with tenure, not after the TTL");
     for pid in &pids {
         until_gone(pid);
     }
-    assert_eq!(next.line(), "2");
+    assert!(next.line().parse::<u64>().unwrap() > token);
 }
 
 #[test]
@@ -234,29 +245,30 @@ fn data_loss_is_reported_to_the_next_holder() {
     let server = Server::start(&[]);
     let home = Home::new();
     let options = ["--ttl", "12s", "--json", "job"];
-    let before = home.output(run(&server, &options, &["true"]));
+    let before = home.output(run_counting(&server, &options, &["true"]));
     assert_eq!(before.status.code(), Some(0), "{}", stderr(&before));
-    let mut holder = home.start(run(&server, &options, &["sh", "-c", "echo held; sleep 1000"]));
+    let mut holder =
+        home.start(run_counting(&server, &options, &["sh", "-c", "echo held; sleep 1000"]));
     holder.line();
     assert_eq!(server.ask("FLUSHALL"), "+OK");
     let lost: Value = serde_json::from_str(&holder.expect_stderr(r#""event":"lost""#)).unwrap();
     assert_eq!(lost["reason"], "gone");
     assert_eq!(holder.code(), exit::LOST);
 
-    let next = home.output(run(&server, &options, &["true"]));
+    let next = home.output(run_counting(&server, &options, &["true"]));
     let events = stderr(&next);
     let event = events.lines().find(|line| line.contains("token_went_back")).expect(&events);
     let event: Value = serde_json::from_str(event).unwrap();
     assert_eq!((&event["seen"], &event["got"]), (&2.into(), &1.into()));
     assert_eq!(next.status.code(), Some(0));
-    let warned = home.output(run(&server, &["-q", "job"], &["true"]));
+    let warned = home.output(run_counting(&server, &["-q", "job"], &["true"]));
     assert_eq!(stderr(&warned).lines().count(), 1, "{}", stderr(&warned));
     assert!(stderr(&warned).contains("warning"), "{}", stderr(&warned));
 
     let file = event["file"].as_str().unwrap();
     assert!(stderr(&warned).contains(file), "{}", stderr(&warned));
     std::fs::remove_file(file).unwrap();
-    let accepted = home.output(run(&server, &["-q", "job"], &["true"]));
+    let accepted = home.output(run_counting(&server, &["-q", "job"], &["true"]));
     assert_eq!((accepted.status.code(), stderr(&accepted)), (Some(0), String::new()));
 }
 
@@ -299,7 +311,7 @@ fn password_is_not_leaked() {
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-    assert!(stdout(&output).contains("TENURE_TOKEN=1"));
+    assert!(stdout(&output).contains("TENURE_TOKEN="));
     assert!(stdout(&output).contains("tenure/seen/"), "{}", stdout(&output));
     for text in [stdout(&output), stderr(&output)] {
         assert!(!text.contains("s3cret"), "{text}");
@@ -316,12 +328,13 @@ fn doctor_and_status_query_the_server() {
     let home = Home::new();
     let text = stdout(&home.output(["doctor", &server.url()]));
     assert!(text.contains("expiry:   a lock expires after its TTL"), "{text}");
-    let mut holder = home.start(run(&server, &["job"], &["sh", "-c", "echo held; sleep 1000"]));
-    holder.line();
+    let mut holder =
+        home.start(run(&server, &["job"], &["sh", "-c", "echo $TENURE_TOKEN; sleep 1000"]));
+    let token: u64 = holder.line().parse().unwrap();
     let held = home.output(["status", "--json", "--store", &server.url(), "job"]);
     assert_eq!(held.status.code(), Some(exit::BUSY));
     let held: Value = serde_json::from_slice(&held.stdout).unwrap();
-    assert_eq!((&held["held"], &held["token"]), (&true.into(), &1.into()));
+    assert_eq!((&held["held"], &held["token"]), (&true.into(), &token.into()));
     assert!(held["remaining_ms"].as_u64().unwrap() <= 30_000, "{held}");
 }
 
@@ -356,8 +369,9 @@ fn doctor_shows_the_database_and_ignored_options() {
 fn json_fields_are_unchanged() {
     let server = Server::start(&[]);
     let home = Home::new();
-    let start =
-        |ttl| home.start(run(&server, &["--json", "--ttl", ttl, "job"], &["sleep", "1000"]));
+    let start = |ttl| {
+        home.start(run_counting(&server, &["--json", "--ttl", ttl, "job"], &["sleep", "1000"]))
+    };
     let mut holder = start("12s");
     holder.expect_event("acquired", "token:n remaining_ms:n");
     server.ask("CONFIG SET min-replicas-to-write 1");
