@@ -21,7 +21,7 @@ pub(crate) enum Fault {
     Freeze { server: usize, time: Duration },
     /// A server is killed, and started again.
     Restart { server: usize },
-    /// The server loses all its data, and its token counter is repaired a second later.
+    /// The server loses all its data.
     Flush,
     /// The primary is killed, its replica is promoted, and the old primary is started again.
     Failover,

@@ -130,7 +130,7 @@ impl Scenario {
         for (pause, fault) in faults::plan(plan.seed, plan.seconds, targets) {
             sleep(pause).await;
             let outcome = if matches!(fault, Fault::Flush) {
-                self.flush().await
+                self.flush()
             } else if matches!(fault, Fault::Failover) {
                 self.fail_over().await
             } else {
@@ -286,12 +286,12 @@ impl Scenario {
     }
 
     /// Returns whether `event` is a write that no fence protected. A flush deletes the store's
-    /// fence, which works again from the first token after the counter's repair.
+    /// fence, which works again from the next token.
     fn was_unfenced(&self, event: &Event) -> bool {
         event.act == Act::Wrote
             && event.register == "store"
             && event.micros >= self.unsafe_period.start
-            && token(&event.entry).is_ok_and(|token| token <= self.repaired_counter)
+            && token(&event.entry).is_ok_and(|token| token <= self.last_flushed_token)
     }
 
     /// Ends all faults, and waits until every worker has written again.
@@ -319,8 +319,4 @@ impl Scenario {
         guard.release().await;
         Ok(free_after)
     }
-}
-
-fn set_counter(redis: &Server, token: u64) -> Result<()> {
-    cli(redis, &["SET", "__tenure:1:token", &token.to_string()]).map(drop)
 }
