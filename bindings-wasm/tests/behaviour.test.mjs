@@ -65,7 +65,7 @@ const stores = {
   "REST, prefix": [on(rest, { token: TOKEN, prefix: "b:" }), `${url}?prefix=b:`, false],
   ioredis: [on(ioClient), url],
   "ioredis, keyPrefix, fair": [on(io(new Redis(url, { keyPrefix: "c:" })), { queue: "fair" }), `${url}?prefix=c:`],
-  "ioredis, Sentinel": [on(io(new Redis({ sentinels, name: "main", failoverDetector: true, lazyConnect: true }))), url],
+  "ioredis, Sentinel": [on(io(new Redis({ sentinels, name: "main", lazyConnect: true }))), url],
   "ioredis, Cluster": [on(io(new Cluster([cluster[0].url], { keyPrefix: "d:" }))), `${cluster[0].url}?prefix=d:`],
   "node-redis": [on(nodeClient), servers[1].url],
   "node-redis 4, legacyMode": [on(await connected(legacy, () => legacy.disconnect())), url],

@@ -36,7 +36,8 @@ describe("ioredis with Sentinel", { concurrency: 4 }, () => {
     await take(store);
     await until(async () => (await listeners(sentinel)) === 1);
     await until(async () => (await sentinel.cli("sentinel", "failover", "main")) === "OK");
-    await until(async () => (await replica.cli("role")).startsWith("master"));
+    const primaryAddress = () => sentinel.cli("sentinel", "get-master-addr-by-name", "main");
+    await until(async () => (await primaryAddress()).endsWith(`\n${replica.port}`));
 
     const isFromNewPrimary = async (token) => (await replica.cli("get", "__tenure:1:token")) === `${token}`;
     await until(async () => isFromNewPrimary(await take(store)));
