@@ -26,7 +26,8 @@ use crate::{
 };
 
 /// A primary that becomes a replica keeps its connections, while its name may lead to the new one.
-/// A connection is therefore replaced after `READONLY`, but not more often than this.
+/// A connection is therefore replaced after `READONLY`, but not more often than this. So is one that
+/// refuses an acquire, since an operator may correct the eviction policy next.
 const MIN_RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Connection {
@@ -139,6 +140,7 @@ impl Connection {
     pub(crate) async fn admit(&self, Limits { time_left, ttl }: Limits) -> Result<(), StoreError> {
         let Some(ttl) = ttl else { return Ok(()) };
         if let Some(issue) = self.report.settings.refusal_of_acquires() {
+            self.retire_unless_new();
             let text = format!("{}: {}", self.address(), self.report.describe(issue));
             return Err(StoreError::refused(text).with_kind(ErrorKind::UnsafeSettings));
         }
@@ -167,11 +169,16 @@ impl Connection {
 
         if error_in(&reply)
             .is_some_and(|line| ErrorReply::read(line.as_bytes()).code() == "READONLY")
-            && self.opened.elapsed() > MIN_RECONNECT_INTERVAL
         {
-            self.session.retire();
+            self.retire_unless_new();
         }
         Ok(reply)
+    }
+
+    fn retire_unless_new(&self) {
+        if self.opened.elapsed() > MIN_RECONNECT_INTERVAL {
+            self.session.retire();
+        }
     }
 
     /// Returns `None` if keys may be on several shards, or if scripts need a fallback, which

@@ -1,8 +1,11 @@
 //! Servers that evict keys with a TTL, and so held locks.
 
+use std::time::Duration;
+
 use tenure_core::Reply;
 use tenure_redis::RedisStore;
 use tenure_store::{Call, ErrorKind, Store, StoreError};
+use tokio::time::{sleep, timeout};
 
 use crate::{asking::*, support::Server};
 
@@ -47,6 +50,22 @@ async fn a_lease_is_still_renewed_and_released() {
     assert_eq!(send(&store, &lock, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
     assert_eq!(send(&store, &lock, release(1)).await.unwrap(), Reply::Released);
     assert_refused(&send(&store, &lock, acquire(2)).await.unwrap_err());
+}
+
+#[tokio::test]
+async fn a_running_client_notices_that_the_policy_was_corrected() {
+    let server = Server::start(EVICTS);
+    let store = connect(server.url()).await;
+    let lock = name("nightly");
+    assert_refused(&send(&store, &lock, acquire(1)).await.unwrap_err());
+
+    run(&server, "CONFIG SET maxmemory-policy noeviction").await;
+    let granted = async {
+        while send(&store, &lock, acquire(2)).await.is_err() {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), granted).await.unwrap();
 }
 
 #[tokio::test]
