@@ -28,8 +28,14 @@ async fn a_lease_and_a_get_lock_of_one_name_are_two_elections() {
     let get_lock = MySqlGetLockStore::connect(&database.url()).await.unwrap();
     let lock = name(database.name());
     let first = acquired(&lease, &lock, 1).await;
+
+    // With equal tokens, only the kind tells the two leaders apart.
+    let floor = format!(
+        "INSERT INTO tenure_v1_counter VALUES (UNHEX(REPEAT('0', 64)), 'tenure:floor', {first}, 0)"
+    );
+    database.client().await.query_drop(floor).await.unwrap();
     execute(&get_lock, &lock, acquire(2)).await.unwrap();
-    sql::lease::elections_are_separate((&lease, &get_lock), &lock, (first, token(1))).await;
+    sql::lease::elections_are_separate((&lease, &get_lock), &lock, (first, first)).await;
 }
 
 #[tokio::test]

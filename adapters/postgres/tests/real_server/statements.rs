@@ -79,7 +79,8 @@ async fn only_the_latest_value_of_the_holder_is_published() {
     let database = Database::ahead_of_clock().await;
     let store = database.store().await;
     let lock = name("a");
-    let leader = |number, edition| Leader { nonce: nonce(1), token: token(AHEAD + number), edition };
+    let leader =
+        |number, edition| Leader { nonce: nonce(1), token: token(AHEAD + number), edition };
     execute(&store, &lock, acquire(1)).await.unwrap();
 
     // A wrong token and an earlier edition are refused. The same edition may be repeated.

@@ -150,7 +150,10 @@ async fn the_counters_of_free_get_locks_go() {
     lead(&store, &free).await;
     execute(&store, &name(&free), release(1)).await.unwrap();
     assert_eq!(use_once(&store, &free).await, 2);
+
+    // A lease's leader stays, even if its token is below the counters' floor.
     lead(&database.store().await, "lease").await;
+    admin.query_drop("UPDATE tenure_v1_leader SET token = 1 WHERE name = 'lease'").await.unwrap();
 
     assert_eq!(prune(&store).await, 1);
     assert_eq!(names(&mut admin, "counter").await, ["tenure:floor", &plain, &hashed]);
