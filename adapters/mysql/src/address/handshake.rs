@@ -1,6 +1,12 @@
 //! Finds the handshake that a server accepts, among those that the TLS settings allow.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    io,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
 
 use mysql_async::{Conn, DriverError, Error, IoError, Opts, OptsBuilder, SslOpts};
 use tenure_support::{locked, tls};
@@ -15,7 +21,11 @@ const TLS_REQUIRED: u16 = 3159;
 
 /// What the last login to an address has found. Clones share it.
 #[derive(Clone, Default)]
-pub(super) struct Handshake(Arc<Mutex<Found>>);
+pub(super) struct Handshake {
+    found: Arc<Mutex<Found>>,
+    /// Whether the last login in plain text was denied.
+    was_denied: Arc<AtomicBool>,
+}
 
 #[derive(Clone, Default)]
 enum Found {
@@ -40,13 +50,13 @@ impl Handshake {
         let plain = Opts::from(with_tls(None));
 
         // The client library gives up a connection on which TLS fails, and the server counts that
-        // against this host. So by default, TLS is tried again only if plain text is refused.
-        let was_plain = matches!(*locked(&self.0), Found::NotOffered | Found::Broken(_));
+        // against this host, which it blocks after `max_connect_errors` without a login. So by
+        // default, TLS is tried again only if plain text is refused, and not for each wrong password.
+        let was_plain = matches!(*locked(&self.found), Found::NotOffered | Found::Broken(_));
         if need == Need::IfItWorks && was_plain {
-            match connect(plain.clone()).await {
-                Err(Error::Server(refusal))
-                    if matches!(refusal.code, ACCESS_DENIED | TLS_REQUIRED) => {}
-                outcome => return (plain, outcome),
+            let outcome = connect(plain.clone()).await;
+            if !self.may_need_tls(&outcome) {
+                return (plain, outcome);
             }
         }
 
@@ -76,11 +86,30 @@ impl Handshake {
 
     /// Returns a warning if connections are unencrypted although the server offers TLS.
     pub(super) fn warning(&self) -> Option<String> {
-        if let Found::Broken(warning) = &*locked(&self.0) { Some(warning.clone()) } else { None }
+        if let Found::Broken(warning) = &*locked(&self.found) {
+            Some(warning.clone())
+        } else {
+            None
+        }
+    }
+
+    /// Takes the outcome of a login in plain text, and returns whether to try TLS again.
+    fn may_need_tls(&self, outcome: &Result<Conn, Error>) -> bool {
+        match outcome {
+            Ok(_) => {
+                self.was_denied.store(false, Relaxed);
+                false
+            }
+            Err(Error::Server(refusal)) if refusal.code == ACCESS_DENIED => {
+                !self.was_denied.swap(true, Relaxed)
+            }
+            Err(Error::Server(refusal)) => refusal.code == TLS_REQUIRED,
+            Err(_) => false,
+        }
     }
 
     fn record(&self, found: Found) {
-        let before = std::mem::replace(&mut *locked(&self.0), found.clone());
+        let before = std::mem::replace(&mut *locked(&self.found), found.clone());
         // The self-check reports what the first connection finds.
         if let (Found::Tls, Found::Broken(warning)) = (before, found) {
             tracing::warn!("{warning}");
@@ -112,7 +141,7 @@ fn reason_for_plain_text(need: Need, error: &Error) -> Option<Found> {
     let cause = match (tls::find_error(error), error) {
         (Some(error), _) => tls::explain(error, "ssl-ca=FILE"),
         (None, Error::Io(IoError::Tls(error))) => error.to_string(),
-        (None, _) if error.to_string().contains("tls handshake eof") => {
+        (None, _) if is_hang_up(error) => {
             "the server closed the connection during the TLS handshake".to_owned()
         }
         (None, _) => return None,
@@ -121,4 +150,49 @@ fn reason_for_plain_text(need: Need, error: &Error) -> Option<Found> {
         "connections are not encrypted: {cause}; add ssl-mode=required to refuse such a server, \
          or ssl-mode=disabled to accept it"
     )))
+}
+
+fn is_hang_up(error: &Error) -> bool {
+    let is_reset = matches!(error, Error::Io(IoError::Io(cause)) if cause.kind() == io::ErrorKind::ConnectionReset);
+    is_reset || error.to_string().contains("tls handshake eof")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, future::ready};
+
+    use mysql_async::ServerError;
+
+    use super::*;
+
+    /// Logs in five times with a wrong password, and returns how many attempts used TLS.
+    async fn attempts_with_tls(tls_error: fn() -> Error) -> usize {
+        let opts = Opts::from(OptsBuilder::default().ssl_opts(SslOpts::default()));
+        let handshake = Handshake::default();
+        let count = Cell::new(0);
+        let connect = |opts: Opts| {
+            if opts.ssl_opts().is_some() {
+                count.set(count.get() + 1);
+                return ready(Err(tls_error()));
+            }
+            let denied =
+                ServerError { code: ACCESS_DENIED, message: String::new(), state: String::new() };
+            ready(Err(Error::Server(denied)))
+        };
+
+        for _ in 0..5 {
+            let (_, outcome) = handshake.connect(&opts, Need::IfItWorks, &connect).await;
+            assert!(matches!(outcome, Err(Error::Server(_))), "it falls back to plain text");
+        }
+        count.get()
+    }
+
+    #[tokio::test]
+    async fn a_wrong_password_does_not_abort_a_connection_at_each_login() {
+        assert_eq!(attempts_with_tls(|| DriverError::NoClientSslFlagFromServer.into()).await, 2);
+        assert_eq!(
+            attempts_with_tls(|| io::Error::from(io::ErrorKind::ConnectionReset).into()).await,
+            2
+        );
+    }
 }
