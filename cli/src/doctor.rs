@@ -40,7 +40,7 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
     }
     let store = store?;
     if let Some(refusal) = store.guarantees().findings.iter().find(|it| it.refuses_acquires) {
-        return Err(Failure::unavailable(format!("no lock can be acquired: {refusal}")));
+        return Err(Failure::unavailable(format!("acquires are refused: {refusal}")));
     }
 
     let round_trip = round_trip(&*store).await.map_err(Failure::unavailable)?;

@@ -262,7 +262,7 @@ pub struct Finding {
     pub text: String,
     /// Whether it is about a part of the address that has no effect, and not about the server.
     pub about_address: bool,
-    /// Whether every acquire fails because of it. Leases can still be renewed, released and shown.
+    /// Whether a server refuses every acquire because of it. Leases can still be renewed, released and shown.
     pub refuses_acquires: bool,
 }
 
@@ -277,7 +277,7 @@ impl Finding {
         Self { about_address: true, ..Self::new(text) }
     }
 
-    /// Creates a finding because of which every acquire fails.
+    /// Creates a finding because of which a server refuses every acquire.
     pub fn refusing_acquires(text: impl Into<String>) -> Self {
         Self { refuses_acquires: true, ..Self::new(text) }
     }

@@ -32,9 +32,7 @@ pub(crate) fn are_wanted(address: &Address, is_watching: bool) -> bool {
 /// Returns a warning for each setting that weakens the guarantees.
 pub(crate) fn about_server(store: &dyn Store) -> impl Iterator<Item = String> {
     let findings = store.guarantees().findings.iter();
-    // An acquire reports its refusal itself.
-    let warnings = findings.filter(|finding| !finding.about_address && !finding.refuses_acquires);
-    warnings.map(|finding| format!("warning: {finding}"))
+    findings.filter(|finding| !finding.about_address).map(|finding| format!("warning: {finding}"))
 }
 
 /// Returns a warning for each option of the address that has no effect.

@@ -159,6 +159,7 @@ const RULES: &[Rule] = &[
     rule("CROSSSLOT", "", Meaning::Never, "the keys are in different hash slots: for shards behind one endpoint, give all clients prefix={tenure}:; otherwise allow +info so that a cluster is detected, and keep fenced data in its resource's slot"),
     rule("NOPROTO", "", Meaning::Never, "the server does not speak RESP3: Redis 6.0 or later is needed"),
     rule("TENURECOUNTER", "", Meaning::Never, "a token counter under __tenure:1: holds no token: set it above every token ever granted"),
+    rule("TENURETIME", "readers", Meaning::Never, "readers and permits need the command TIME, which the server denies: allow +time"),
     rule("TENURETIME", "", Meaning::Never, "fencing tokens need the command TIME, which the server denies: allow +time, or give every client tokens=counter"),
     rule("TENUREFENCE", "", Meaning::Never, "the fence's key holds no token: set it to the highest token ever installed"),
     rule("ERR", "accessing undeclared key", Meaning::Never, "the server refuses keys that a script does not declare: start Dragonfly with --default_lua_flags=allow-undeclared-keys"),

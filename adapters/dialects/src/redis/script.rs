@@ -168,7 +168,7 @@ impl Script {
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
         concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "3a7449cb06c22fc4eda825b8faf9a4d4e6e6d5e9"
+        "243e3cf5e85b33e7460f867a510523a5f64ddeff"
     );
 
     /// Acquires, renews or releases a semaphore's slot together with a shared lock.
@@ -181,7 +181,7 @@ impl Script {
             "end\n",
             include_str!("permit.lua")
         ),
-        "8d6e414cd7103ac5140464fd7aadd06a833e1975"
+        "2494937c4c20d881472ed3702159a0fe1344a56e"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.

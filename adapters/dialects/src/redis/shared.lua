@@ -2,7 +2,7 @@
 -- draws from the counter KEYS[2], raised to the time unless ARGV[4] is given, and yields to the fair queue KEYS[3].
 local verb, nonce, term = ARGV[1], ARGV[2], ARGV[3]
 local time = try('TIME')
-if failed(time) then return time end
+if failed(time) then return redis.error_reply('TENURETIME readers and permits need it: allow +time') end
 local now = time[1] * 1000000 + time[2]
 local value = try('GET', lock)
 if failed(value) then return value end

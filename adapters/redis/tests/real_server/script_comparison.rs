@@ -165,9 +165,6 @@ struct Steps {
     own: &'static str,
     counter: String,
     locks: [String; 2],
-    /// Whether steps may ask for clock tokens. Only other seeds deny `TIME`, for which the references
-    /// give another error.
-    uses_clock: bool,
 }
 
 impl Steps {
@@ -179,15 +176,7 @@ impl Steps {
             ("__tenure:1:", "", ["a", "b"].map(str::to_owned))
         };
         let counter = format!("{own}token{tag}");
-        let uses_clock = seed.is_multiple_of(2);
-        Self {
-            rng: Rng::with_seed(seed),
-            now: 1_800_000_000_000_000,
-            own,
-            counter,
-            locks,
-            uses_clock,
-        }
+        Self { rng: Rng::with_seed(seed), now: 1_800_000_000_000_000, own, counter, locks }
     }
 
     fn next(&mut self) -> Step {
@@ -276,17 +265,15 @@ impl Steps {
             "9223372036854775806",
             "9223372036854775807",
         ];
-        const DENIED: [&str; 12] =
-            ["GET", "SET", "DEL", "INCR", "PTTL", "TIME", "PUBLISH", "", "", "", "", ""];
+        // Without `TIME`, the references give another error.
+        const DENIED: [&str; 11] =
+            ["GET", "SET", "DEL", "INCR", "PTTL", "PUBLISH", "", "", "", "", ""];
 
         let (key, value) = match self.rng.u8(..14) {
             0..2 => return vec!["DEL".into(), self.any_key()],
             2 => return vec!["RPUSH".into(), self.any_key(), self.nonce()],
             3 => (self.counter.clone(), self.pick(&COUNTERS).into()),
-            4 => match self.pick(&DENIED) {
-                "TIME" if self.uses_clock => ("test:denied".into(), String::new()),
-                command => ("test:denied".into(), command.into()),
-            },
+            4 => ("test:denied".into(), self.pick(&DENIED).into()),
             5..7 => (self.any_key(), self.foreign_value()),
             7 => (self.reservation(), format!("{} 9000", self.waiter_id())),
             8..11 => (self.lock(), self.reader_list()),
@@ -377,7 +364,7 @@ impl Steps {
     }
 
     fn clock(&mut self) -> Option<String> {
-        (self.uses_clock && self.rng.u8(..3) == 0).then(|| "clock".into())
+        (self.rng.u8(..6) == 0).then(|| "clock".into())
     }
 
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {

@@ -67,7 +67,9 @@ pub(super) fn normalise(text: &str) -> Result<String, ConnectError> {
             ("servicename", _) => service = given.map(encode),
             ("passwordfile", _) => parts.add_option("password_file", value),
             // StackExchange.Redis's own `connectTimeout` is in milliseconds, and is ignored.
-            _ if key == "connect_timeout" => parts.add_option(key, value),
+            _ if matches!(key, "connect_timeout" | "allow_eviction") => {
+                parts.add_option(key, value)
+            }
             ("checkcertificaterevocation", "false") | ("proxy", "none") => {}
             (name, _) if lists(OWN, name) => parts.add_option(name, value),
             (name, _) if lists(IGNORED, name) || name.starts_with('$') => {}
