@@ -13,9 +13,10 @@ use super::{scheduler::Scheduler, task::LeaseTask};
 use crate::process::{fork::PerProcess, thread};
 
 type LeaseScheduler = Scheduler<LeaseTask>;
+type ByRuntime = Vec<(Id, Weak<LeaseScheduler>)>;
 
 static BACKGROUND: PerProcess<OnceLock<Arc<LeaseScheduler>>> = PerProcess::new();
-static BY_RUNTIME: PerProcess<Mutex<Vec<(Id, Weak<LeaseScheduler>)>>> = PerProcess::new();
+static BY_RUNTIME: PerProcess<Mutex<ByRuntime>> = PerProcess::new();
 
 /// Returns the scheduler of Tenure's thread.
 pub(super) fn background() -> Result<Arc<LeaseScheduler>, StoreError> {
