@@ -68,8 +68,11 @@ impl RunId {
     /// Parses the field `run_id` of `INFO`.
     #[must_use]
     pub fn read(text: &[u8]) -> Option<Self> {
-        let digits = str::from_utf8(text.get(..Self::DIGITS)?).ok()?;
-        u64::from_str_radix(digits, 16).ok().map(Self)
+        let mut id = 0;
+        for &digit in text.get(..Self::DIGITS)? {
+            id = id << 4 | u64::from(char::from(digit).to_digit(16)?);
+        }
+        Some(Self(id))
     }
 }
 
@@ -98,8 +101,11 @@ impl Run {
         if !self.is_restarted || settings.keeps_every_write() {
             return None;
         }
-        let left = ttl.min(LONGEST_HOLD).saturating_sub(self.uptime.saturating_add(elapsed));
-        (!left.is_zero()).then_some(left)
+
+        // The arithmetic of `Duration` would link the code for a panic.
+        let uptime = self.uptime.as_micros().saturating_add(elapsed.as_micros());
+        let left = ttl.min(LONGEST_HOLD).as_micros().saturating_sub(uptime);
+        u64::try_from(left).ok().filter(|left| *left > 0).map(Duration::from_micros)
     }
 }
 
