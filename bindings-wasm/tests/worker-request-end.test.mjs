@@ -31,8 +31,9 @@ describe("a failed release is sent again before the call ends", { concurrency: t
     for (const form of forms) {
       test(`${store}: ${form}`, limit, async () => {
         const { failed, repeated } = await run("failReleases", { store, form });
-        // A RedLock needs only two of its three servers.
-        const needed = store === "redlock" ? (failed * 2) / 3 : failed;
+        // A RedLock needs only two of its three servers. Its slowest one may also have failed late requests of the acquire.
+        const locks = form === "requestAll" ? 2 : 1;
+        const needed = store === "redlock" ? 2 * locks : failed;
         assert.ok(failed > 0 && repeated >= needed, `${repeated} of ${failed} were repeated`);
       });
     }
