@@ -161,7 +161,7 @@ def test_a_redlock_commits_only_while_a_majority_has_its_lease(till, redlock_url
 def test_a_rival_with_the_same_token_rolls_back(till, redis_client, redis_url, name):
     # Only tokens that count can repeat. They need a counter of their own.
     prefix = f"{name}:"
-    url = f"{redis_url}?tokens=counter&prefix={prefix}"
+    url = f"{redis_url}&tokens=counter&prefix={prefix}"
     till.store = tenure.connect(url)
     till.lock().acquire().release()
     counter = f"{prefix}__tenure:1:token"
