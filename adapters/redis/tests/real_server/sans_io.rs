@@ -103,16 +103,17 @@ fn round_trips_of_a_first_a_kept_and_a_later_connection() {
             let options = Options::new().login("app", "secret").database(2);
             let mut host = Host::new(server.port(), options, has_wake_ups);
 
-            // An acquire and its release take two round trips, after the handshake if there is one.
+            // An acquire and its release take two round trips, after the handshake and the check
+            // for a restart if the socket is new.
             assert_eq!(
                 [host.lock_once(1), host.lock_once(2)],
-                [Some(first + 2), Some(2)],
+                [Some(first + 1 + 2), Some(2)],
                 "{rule}"
             );
 
             // The handshake of a later connection takes one round trip.
             host.lock.closed(NOW, host.number);
-            assert_eq!(host.lock_once(3), Some(1 + 2), "{rule}");
+            assert_eq!(host.lock_once(3), Some(1 + 1 + 2), "{rule}");
         }
     }
 }

@@ -68,6 +68,8 @@ fn an_acquire_without_a_reply_is_undone_or_reported() {
         let start = |line: &str| Running::of(home.shell(line).env("TENURE_STORE", server.url()));
         let client =
             |words: &str| start(&format!("redis-cli -p {} client {words}", server.port())).code();
+        // The pause would also stop the handshake's check for a restart, which needs both commands.
+        assert_eq!(server.ask("ACL SETUSER default -eval -info"), "+OK");
         client("pause 3600000 write");
         let mut acquire =
             start(&format!("tenure acquire -w 1 --ttl 1h --release-timeout {limit} n"));

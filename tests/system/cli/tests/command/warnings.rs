@@ -6,7 +6,7 @@ use crate::{
     terminal::on_a_terminal,
 };
 
-/// An eviction policy that can delete a held lock. The self-check's warning names it.
+/// An eviction policy that can delete a held lock. Without a memory limit, the self-check only warns.
 const POLICY: &str = "volatile-lru";
 
 /// Commands that connect to the store in `TENURE_STORE`.
@@ -23,7 +23,7 @@ const COMMANDS: [&str; 9] = [
 ];
 
 fn evicting_server() -> Server {
-    Server::start(&["--maxmemory", "64mb", "--maxmemory-policy", POLICY])
+    Server::start(&["--maxmemory-policy", POLICY])
 }
 
 /// Returns the standard error of a shell line that has no terminal.
