@@ -56,13 +56,14 @@ local function take_slot()
     return not token and fault
 end
 -- The slot gets the lower token, as it does with two requests, but is taken only if the reader is admitted.
-local function take_both(...)
+local function take_both(key, counter)
     local fault = take_slot()
     if fault then return fault end
-    return grant(...)
+    -- A slot that was granted just now has raised the counter to the time.
+    return grant(key, counter, reader, term, counts or not had_slot)
 end
 
-local reply = share({verb, reader, term, counts}, take_both)
+local reply = share({verb, reader, term}, take_both)
 if not failed(reply) and string.sub(reply, 1, 4) == 'busy' then return reply end
 -- A repeat may find its reader without its slot.
 local fault = failed(reply) and reply or take_slot()

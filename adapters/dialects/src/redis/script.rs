@@ -181,7 +181,7 @@ impl Script {
             "end\n",
             include_str!("permit.lua")
         ),
-        "2494937c4c20d881472ed3702159a0fe1344a56e"
+        "a14519d17af30b77cc68c0c7b19c67e3c5a7abb0"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
