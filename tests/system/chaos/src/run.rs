@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use tenure::{Lock, Token};
 use tenure_catalogue::{Deployment, Entry};
-use tenure_servers::{Proxy, Server, redis::cli, redis_sentinel};
+use tenure_servers::{Proxy, redis::cli, redis_sentinel};
 use tokio::{
     io::AsyncWriteExt as _,
     process::Command,
