@@ -101,9 +101,10 @@ async fn publish(store: &impl Store, database: &Database) {
     let [lock, other] = ["a", "b"].map(|lock| name(&format!("{}/{lock}", database.name())));
     let leaders = store.leaders().unwrap();
     let visible = async |lock| leaders.look(lock).await.unwrap().map(|one| (one.leader, one.value));
-    let take = async |number| match execute(store, &lock, acquire(number)).await.unwrap() {
-        Reply::Granted { token, .. } => token.get(),
-        other => panic!("{other:?}"),
+    let take = async |number| {
+        let reply = execute(store, &lock, acquire(number)).await.unwrap();
+        let Reply::Granted { token, .. } = reply else { panic!("{reply:?}") };
+        token.get()
     };
     let first = take(1).await;
     execute(store, &other, acquire(1)).await.unwrap();
