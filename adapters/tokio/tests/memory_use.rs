@@ -1,7 +1,7 @@
 //! What leases cost in memory, counted by an allocator. The test has a process of its own, because all
 //! leases of a process share tables, which count for whichever thread makes them grow.
 
-#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+#![allow(clippy::unwrap_used, clippy::wildcard_enum_match_arm, reason = "tests fail by panicking")]
 
 use std::{
     alloc::{GlobalAlloc, Layout, System},
