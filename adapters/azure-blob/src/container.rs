@@ -13,8 +13,11 @@ use tenure_azure::{
 };
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::azure_blob::{self, BlobName, DialectError, Operation, Step};
-use tenure_store::{ConnectError, ErrorKind, Finding, StoreError};
-use tenure_support::{Attempts, http::Response};
+use tenure_store::{Call, ConnectError, ErrorKind, Finding, StoreError};
+use tenure_support::{Attempts, admission::AcquireLimit, http::Response};
+
+/// Acquires leave one of the four connections to renewals and releases.
+const MAX_ACQUIRES: usize = 3;
 
 /// A container and the connections to it. It never prints a secret.
 #[derive(Debug)]
@@ -23,6 +26,7 @@ pub(crate) struct Container {
     name: String,
     /// The acquires in progress, so that a release can stop its own acquire between two operations.
     attempts: Attempts,
+    acquires: AcquireLimit,
 }
 
 impl Container {
@@ -31,12 +35,19 @@ impl Container {
         identity: Option<Arc<dyn Identity>>,
     ) -> Result<Self, ConnectError> {
         let (account, name) = Account::parse(Service::Blob, url, identity)?;
-        Ok(Self { account, name, attempts: Attempts::default() })
+        let acquires = AcquireLimit::new(MAX_ACQUIRES);
+        Ok(Self { account, name, attempts: Attempts::default(), acquires })
     }
 
     /// Returns the warnings about the address.
     pub(crate) fn findings(&self) -> &[Finding] {
         self.account.findings()
+    }
+
+    /// Executes a state machine's request when it is its turn.
+    pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let _admitted = self.acquires.admit(&call, self).await?;
+        self.run(call.lock.as_bytes(), call.request).await
     }
 
     /// Executes a lock request, which may take several operations.

@@ -153,9 +153,7 @@ impl Store for AzureBlobStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(async move {
-            self.container().run(call.lock.as_bytes(), call.request).await.map(Into::into)
-        })
+        Box::pin(async move { self.container().execute(call).await.map(Into::into) })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {

@@ -8,6 +8,7 @@ use tenure_store::{
     Admin, Call, Clock, ConnectError, Executing, Fences, Guarantees, Inspecting, Inspection,
     Leaders, LockName, Profile, Renewal, Renewals, Renewing, Store, StoreError, SystemClock,
 };
+use tenure_support::admission::{AcquireLimit, BackgroundLimit};
 
 use crate::{
     address::Address,
@@ -16,6 +17,10 @@ use crate::{
     error::{ServerError, from_dialect},
     self_check::self_check,
 };
+
+/// The most acquires in flight, and the most requests that belong to no lease. A renewal's read waits
+/// for the writes that the cluster has accepted before it.
+const MAX_IN_FLIGHT: usize = 128;
 
 /// Locks in an etcd cluster. Cheap to clone; all clones share one connection.
 #[derive(Clone)]
@@ -27,6 +32,8 @@ pub(crate) struct Shared {
     guarantees: Guarantees,
     scope: String,
     pub(crate) attempts: Attempts,
+    acquires: AcquireLimit,
+    background: BackgroundLimit,
 }
 
 impl EtcdStore {
@@ -53,8 +60,15 @@ impl EtcdStore {
     pub async fn connect_with(url: &str, clock: impl Clock) -> Result<Self, ConnectError> {
         let client = Client::new(Address::parse(url)?);
         let (guarantees, scope) = self_check(&client).await?;
-        let attempts = Attempts::new(clock);
-        Ok(Self(Arc::new(Shared { client, guarantees, scope, attempts }), Mode::Exclusive))
+        let shared = Shared {
+            client,
+            guarantees,
+            scope,
+            attempts: Attempts::new(clock),
+            acquires: AcquireLimit::new(MAX_IN_FLIGHT),
+            background: BackgroundLimit::new(MAX_IN_FLIGHT),
+        };
+        Ok(Self(Arc::new(shared), Mode::Exclusive))
     }
 }
 
@@ -85,6 +99,7 @@ impl Shared {
         mut step: Step<'a, R>,
         mut next: impl FnMut(dialect::Answer<'_>) -> Step<'a, R>,
     ) -> Result<R, StoreError> {
+        let _admitted = self.background.admit(self.client.address()).await?;
         let deadline = deadline(None);
         let mut errors = Vec::new();
         loop {
@@ -135,7 +150,11 @@ impl Store for EtcdStore {
     }
 
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
-        Box::pin(self.0.attempts.execute(&self.0.client, self.1, call, deadline(call.time_left)))
+        let Shared { client, attempts, acquires, .. } = &*self.0;
+        Box::pin(async move {
+            let _admitted = acquires.admit(&call, client.address()).await?;
+            attempts.execute(client, self.1, call, deadline(call.time_left)).await
+        })
     }
 
     fn inspect<'a>(&'a self, lock: &'a LockName) -> Inspecting<'a> {

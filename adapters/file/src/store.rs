@@ -115,10 +115,10 @@ impl Store for FileStore {
                     self.workers.renewals.run(move || inner.renew(&key, term)).await
                 }
                 RequestKind::Release { .. } => {
-                    self.workers.locks.run(move || Ok(inner.release(&key))).await
+                    self.workers.locks.run_first(move || Ok(inner.release(&key))).await
                 }
                 RequestKind::Disconnect { .. } => {
-                    self.workers.locks.run(move || Ok(inner.disconnect(&key))).await
+                    self.workers.locks.run_first(move || Ok(inner.disconnect(&key))).await
                 }
                 RequestKind::Enqueue { .. }
                 | RequestKind::Claim { .. }

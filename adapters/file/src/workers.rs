@@ -128,11 +128,27 @@ impl Workers {
         self: &Arc<Self>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Job<T> {
+        self.submit(work, VecDeque::push_back)
+    }
+
+    /// Like [`run`](Self::run), ahead of the jobs that are waiting.
+    pub(crate) fn run_first<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Job<T> {
+        self.submit(work, VecDeque::push_front)
+    }
+
+    fn submit<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce() -> T + Send + 'static,
+        enqueue: fn(&mut VecDeque<Runnable>, Runnable),
+    ) -> Job<T> {
         // The future is ready at its first poll, so it is never scheduled again.
         let (runnable, task) =
             Builder::new().propagate_panic(true).spawn(|()| async move { work() }, |_| {});
         let mut state = self.state();
-        state.queue.push_back(runnable);
+        enqueue(&mut state.queue, runnable);
         self.add_threads(&mut state);
         // Without any thread, blocking the caller is better than never releasing its lock.
         let own = if state.threads == 0 { state.queue.pop_back() } else { None };

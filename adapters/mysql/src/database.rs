@@ -62,7 +62,8 @@ pub(crate) struct Target {
 
 impl Database {
     pub(crate) fn new(address: Address, kind: Kind, first: Option<Session>) -> Self {
-        Self { pool: SessionPool::new(Target { address, kind }, first) }
+        let create = if kind == Kind::Lease { SessionPool::for_leases } else { SessionPool::new };
+        Self { pool: create(Target { address, kind }, first) }
     }
 
     /// Creates the row of the floor, the minimum for the tokens of locks that have no row.
@@ -89,15 +90,15 @@ impl Tables for Database {
     const MAX_VALUE_LEN: Option<usize> = Some(VALUE_MAX);
 
     async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::install(resource, token), None).await
+        self.pool.for_row_waits().run(fence::install(resource, token), None).await
     }
 
     async fn install_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::install_read(resource, token), None).await
+        self.pool.for_row_waits().run(fence::install_read(resource, token), None).await
     }
 
     async fn admit_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::admit_read(resource, token), None).await
+        self.pool.for_row_waits().run(fence::admit_read(resource, token), None).await
     }
 
     fn admin_statements(&self) -> &'static AdminStatements {
@@ -106,6 +107,10 @@ impl Tables for Database {
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
         self.pool.rows(statement, None).await
+    }
+
+    async fn rows_with_wait(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.pool.for_row_waits().rows(statement, None).await
     }
 
     async fn proclaim(
@@ -119,7 +124,10 @@ impl Tables for Database {
             return Err(StoreError::refused(text).with_kind(ErrorKind::InvalidArgument));
         }
         let kind = self.pool.connector().kind;
-        self.pool.run(leader::proclaim(kind, lock.as_bytes(), leader, value), None).await
+        self.pool
+            .for_row_waits()
+            .run(leader::proclaim(kind, lock.as_bytes(), leader, value), None)
+            .await
     }
 
     async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
@@ -129,7 +137,7 @@ impl Tables for Database {
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
         let kind = self.pool.connector().kind;
-        let attempt = || self.pool.run(prune::start(kind, after), None);
+        let attempt = || self.pool.for_row_waits().run(prune::start(kind, after), None);
         let mut batch = attempt().await?;
 
         // `None` means that the floor could not be raised, usually because its row does not exist

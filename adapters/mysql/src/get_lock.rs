@@ -20,7 +20,6 @@ use tenure_support::{
         Channel as _, LockSession, Response, Session, SessionLockBackend, SessionLockStore, run,
         unknown_state,
     },
-    timeouts,
 };
 use tokio::time::Instant;
 
@@ -71,7 +70,7 @@ impl MySqlGetLockStore {
         // On a slow link, open the pool's first connection now. Otherwise the first fence check or
         // status request would time out while it connects.
         let mut first = None;
-        if started.elapsed() > timeouts::DEFAULT / 2 {
+        if connecting::was_slow(started) {
             let opening = open_checked(&address, Tenancy::Term, &[]);
             let opened = connecting::within(&address, address.connect_timeout, opening).await;
             first = opened.ok().map(|(connection, _)| Session::start(connection));

@@ -13,6 +13,7 @@ use tenure_support::{
     connecting, delegate_sql_store,
     sql::{LeaseBackend, LeaseStore, Session, from_dialect_error},
 };
+use tokio::time::Instant;
 
 use crate::{
     address::Address,
@@ -22,6 +23,7 @@ use crate::{
 };
 
 /// Leases in a MySQL or MariaDB table. Clones are cheap, and share up to four connections.
+/// Calls that may wait for a row, such as fence checks, share up to four more.
 #[derive(Clone, Debug)]
 pub struct MySqlStore(LeaseStore<Database>);
 
@@ -47,6 +49,7 @@ impl MySqlStore {
     /// 10.3 or MySQL 5.7.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
+        let started = Instant::now();
         let opening =
             connecting::hedged(|| open_checked(&address, Tenancy::Term, &lease::STATEMENTS));
         let (connection, guarantees) =
@@ -59,6 +62,7 @@ impl MySqlStore {
             address: address.to_string(),
         };
         let database = Database::new(address, Kind::Lease, Some(Session::start(connection)));
+        database.pool.open_row_waits_if_slow(started).await;
         let guarantees = guarantees.with_sharing(Sharing::Turnstile);
         Ok(Self(LeaseStore::with_tickets(database, guarantees, scope, tickets)))
     }
@@ -70,13 +74,15 @@ impl LeaseBackend for Database {
     }
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let _admitted = self.pool.admit(&call).await?;
         self.pool.run(lease::start(call.lock.as_bytes(), call.request), call.time_left).await
     }
 
     async fn execute_shared(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let operation = Operation::new(call.lock.as_bytes(), call.request);
         let operation = operation.map_err(|error| from_dialect_error(self, error))?;
-        Ok(shared::execute(self, operation, call.time_left).await?.0)
+        let _admitted = self.pool.admit(&call).await?;
+        Ok(shared::execute(&self.pool, operation, call.time_left).await?.0)
     }
 
     async fn break_reader(
@@ -85,7 +91,7 @@ impl LeaseBackend for Database {
         token: Token,
     ) -> Result<BreakOutcome, StoreError> {
         let operation = Operation::break_reader(lock.as_bytes(), token);
-        let (_, remaining) = shared::execute(self, operation, None).await?;
+        let (_, remaining) = shared::execute(self.pool.for_row_waits(), operation, None).await?;
         Ok(if remaining.is_some() {
             BreakOutcome::Freed { remaining }
         } else {

@@ -8,27 +8,28 @@ use std::time::Duration;
 use tenure_core::{Reply, Token};
 use tenure_dialects::mysql::shared::{Buffer, Operation};
 use tenure_store::{ErrorKind, StoreError};
-use tenure_support::sql::{Datum, from_dialect_error};
+use tenure_support::sql::{Datum, SessionPool, from_dialect_error};
 
-use crate::database::Database;
+use crate::database::Target;
 
 /// How often an operation starts again because another client's write came first.
 const MAX_ROUNDS: u32 = 200;
 
 /// Returns the operation's reply, and the remaining TTL of the reader that it removed.
 pub(crate) async fn execute(
-    database: &Database,
+    pool: &SessionPool<Target>,
     operation: Operation<'_>,
     time_left: Option<Duration>,
 ) -> Result<(Reply, Option<Duration>), StoreError> {
+    let database = pool.connector();
     let mut buffer = Box::<Buffer>::default();
     for _ in 0..MAX_ROUNDS {
-        let rows = database.pool.rows(&operation.read(), time_left).await?;
+        let rows = pool.rows(&operation.read(), time_left).await?;
         let row: Vec<_> = rows.iter().flatten().map(Datum::cell).collect();
         let decision = operation.decide(&row, &mut buffer);
         let decision = decision.map_err(|error| from_dialect_error(database, error))?;
         let written = match &decision.write {
-            Some(write) => database.pool.rows(write, time_left).await?.concat().pop(),
+            Some(write) => pool.rows(write, time_left).await?.concat().pop(),
             None => None,
         };
 

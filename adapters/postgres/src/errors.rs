@@ -181,15 +181,6 @@ pub(crate) fn table_locked(address: &Address, table: Table) -> StoreError {
         .with_code(LOCKED)
 }
 
-/// Returns the error for a request that has waited too long in the queue.
-pub(crate) fn overloaded(server: &impl Display) -> StoreError {
-    StoreError::refused_for_now(format!(
-        "{server}: overloaded: requests arrive faster than the server answers them; send fewer at \
-         once"
-    ))
-    .with_kind(ErrorKind::Overloaded)
-}
-
 pub(crate) fn code_of(reply: &DbError) -> ErrorCode {
     ErrorCode::state(reply.code().code().as_bytes())
 }

@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-mod acquire_limit;
 mod address;
 mod advisory;
 mod announced_pid;
@@ -18,6 +17,7 @@ mod notices;
 mod parameter;
 mod pgpool;
 mod pinning;
+mod row_waits;
 mod scope;
 mod self_check;
 mod session;

@@ -7,6 +7,7 @@ use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{Ask, Layout, batch, reservation};
 use tenure_store::{Answer, Call, Executing, StoreError, TicketScope};
 use tenure_support::{
+    admission::{AcquireLimit, Admitted},
     reservations::{self, Reservable},
     timeouts,
 };
@@ -14,12 +15,15 @@ use tokio::{spawn, time::timeout};
 
 use crate::{
     connection::Limits,
-    conversation::{self, Started},
+    conversation::{self, Route as _, Started},
     holders::HolderRecords,
     key_options::KeyOptions,
     nodes::Nodes,
     wakeups::{Topic, Wakeups},
 };
+
+/// The most acquires in flight to one server, which executes them before a later renewal.
+const MAX_ACQUIRES: usize = 1024;
 
 /// What every request of a [`RedisStore`](crate::RedisStore) needs.
 pub(crate) struct Client {
@@ -29,6 +33,7 @@ pub(crate) struct Client {
     pub(crate) wakeups: Arc<Wakeups>,
     pub(crate) holders: HolderRecords<Nodes>,
     pub(crate) ticket_scope: TicketScope,
+    pub(crate) acquires: AcquireLimit,
 }
 
 impl fmt::Debug for Client {
@@ -38,8 +43,20 @@ impl fmt::Debug for Client {
 }
 
 impl Client {
+    /// Returns the limit for a store with `layout`. A cluster has none, because the requests to one
+    /// silent node would use it up.
+    pub(crate) fn acquire_limit(layout: Layout) -> AcquireLimit {
+        AcquireLimit::new(if layout == Layout::Cluster { usize::MAX } else { MAX_ACQUIRES })
+    }
+
+    /// Waits until `call` may be sent.
+    pub(crate) async fn admit(&self, call: &Call<'_>) -> Result<Admitted<'_>, StoreError> {
+        self.acquires.admit(call, self.nodes.address()).await
+    }
+
     /// Executes a request. That of a long waiter may also reserve the next grant.
     pub(crate) async fn execute(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        let _admitted = self.admit(&call).await?;
         let Some(seniority) = reservations::long_waiter(&call) else {
             return self.send(call).await;
         };

@@ -51,6 +51,7 @@ impl Client {
         call: Call<'_>,
         permit: PermitRequest,
     ) -> Result<PermitReply, StoreError> {
+        let _admitted = self.admit(&call).await?;
         let not_sent = |error| dialect_error(self.nodes.address(), error, None);
         let namespace = self.keys.namespace().map_err(not_sent)?;
         let mut conversation =

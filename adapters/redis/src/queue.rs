@@ -39,6 +39,7 @@ pub(crate) async fn execute(
     id: queue::Client,
     call: Call<'_>,
 ) -> Result<Answer, StoreError> {
+    let _admitted = client.admit(&call).await?;
     client.resubscribe();
     let Call { request, mut time_left, notices, .. } = call;
     // A watch waits for the subscription, which an enqueue does not.

@@ -24,6 +24,7 @@ impl SharedView {
             return client.watch(&client.wakeups.expect_readers(lock), call).await;
         }
 
+        let _admitted = client.admit(&call).await?;
         client.resubscribe();
         let queue = queue::key(lock);
         let start = || shared::start(client.layout, lock, &queue, request);

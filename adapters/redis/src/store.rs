@@ -143,7 +143,9 @@ impl RedisStore {
         let is_single_server = connection.report.settings.is_single_server();
         let renewals = is_single_server.then(|| Arc::new(Renewals { server, keys: keys.clone() }));
         let holders = HolderRecords::new(Arc::clone(&nodes), keys.clone());
-        let client = Arc::new(Client { nodes, layout, keys, wakeups, holders, ticket_scope });
+        let acquires = Client::acquire_limit(layout);
+        let client =
+            Arc::new(Client { nodes, layout, keys, wakeups, holders, ticket_scope, acquires });
         Ok(Self(Arc::new(Shared { client, renewals, guarantees, scope, queue_id })))
     }
 

@@ -7,9 +7,10 @@ use tenure_core::Waiting;
 use tenure_dialects::record::{DialectError, Document, sqlite};
 use tenure_store::{ErrorKind, Profile, StoreError};
 use tenure_support::{
+    admission::BackgroundLimit,
     blocking_pool::spawn_blocking,
     record::{Backend, Key, Listed, Stored, Version, Write},
-    without_fork,
+    timeouts, without_fork,
 };
 use tokio::sync::Semaphore;
 
@@ -19,6 +20,9 @@ use crate::{
     connection::{self, IfMissing},
     error::RequestError,
 };
+
+/// The most fence checks and reads that a renewal may find before it.
+const MAX_BACKGROUND: usize = 3;
 
 /// The database file.
 ///
@@ -34,6 +38,7 @@ pub(crate) struct Database {
     pub(crate) may_be_missing: bool,
     /// Admits one request at a time, so that the others wait in order and can be cancelled.
     gate: Arc<Semaphore>,
+    background: BackgroundLimit,
     /// Windows needs none, because its locks belong to a handle.
     #[cfg(unix)]
     router: Option<Arc<Router>>,
@@ -53,6 +58,7 @@ impl Database {
             path,
             may_be_missing: false,
             gate: Arc::new(Semaphore::new(1)),
+            background: BackgroundLimit::new(MAX_BACKGROUND),
             #[cfg(unix)]
             router: private_copy::is_declared().then(Arc::default),
         }
@@ -168,6 +174,17 @@ impl Backend for Database {
             listed.push_document(&row.id, row.document.as_bytes(), self.stored(row)?);
         }
         Ok(listed)
+    }
+
+    async fn background<T: Send>(
+        &self,
+        requests: impl Future<Output = Result<T, StoreError>> + Send,
+    ) -> Result<T, StoreError> {
+        let admitted = async {
+            let _admitted = self.background.admit(self).await?;
+            requests.await
+        };
+        timeouts::reply(self, admitted).await
     }
 }
 

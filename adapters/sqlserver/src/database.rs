@@ -34,17 +34,19 @@ impl Database {
     ) -> Result<(Self, Guarantees), ConnectError> {
         let mut connection = connecting::hedged(|| Connection::open(address)).await?;
         let guarantees = self_check(&mut connection, tenancy).await?;
-        let pool = SessionPool::new(address.clone(), Some(Session::start(connection)));
+        let create =
+            if tenancy == Tenancy::Term { SessionPool::for_leases } else { SessionPool::new };
+        let pool = create(address.clone(), Some(Session::start(connection)));
         Ok((Self { pool, tenancy }, guarantees))
     }
 
     /// Removes the next token counter after `after` if its lock is free. A batch is one counter.
     async fn prune_counter(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
         let next = prune::next_counter(after, owned);
-        let Some((key, name)) = self.pool.run(next, None).await? else {
+        let Some((key, name)) = self.pool.for_row_waits().run(next, None).await? else {
             return Ok(PrunedBatch { removed: 0, next: None });
         };
-        let removed = self.pool.run(prune::counter(&name), None).await?;
+        let removed = self.pool.for_row_waits().run(prune::counter(&name), None).await?;
         Ok(PrunedBatch { removed: u64::from(removed > 0), next: Some(key) })
     }
 }
@@ -65,15 +67,15 @@ impl SessionConnector for Address {
 
 impl Tables for Database {
     async fn raise_fence(&self, resource: &[u8], token: Token) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::install(resource, token), None).await
+        self.pool.for_row_waits().run(fence::install(resource, token), None).await
     }
 
     async fn install_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::install_read(resource, token), None).await
+        self.pool.for_row_waits().run(fence::install_read(resource, token), None).await
     }
 
     async fn admit_read(&self, resource: &[u8], token: ReadToken) -> Result<Verdict, StoreError> {
-        self.pool.run(fence::admit_read(resource, token), None).await
+        self.pool.for_row_waits().run(fence::admit_read(resource, token), None).await
     }
 
     fn admin_statements(&self) -> &'static AdminStatements {
@@ -84,13 +86,17 @@ impl Tables for Database {
         self.pool.rows(statement, None).await
     }
 
+    async fn rows_with_wait(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.pool.for_row_waits().rows(statement, None).await
+    }
+
     async fn proclaim(
         &self,
         lock: &LockName,
         leader: Leader,
         value: &[u8],
     ) -> Result<bool, StoreError> {
-        self.pool.run(leader::proclaim(lock.as_bytes(), leader, value), None).await
+        self.pool.for_row_waits().run(leader::proclaim(lock.as_bytes(), leader, value), None).await
     }
 
     async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
@@ -101,7 +107,7 @@ impl Tables for Database {
         if self.tenancy == Tenancy::Session {
             return self.prune_counter(after).await;
         }
-        let batch = self.pool.run(prune::leases(after), None).await?;
+        let batch = self.pool.for_row_waits().run(prune::leases(after), None).await?;
         Ok(PrunedBatch { removed: batch.removed, next: batch.next })
     }
 }

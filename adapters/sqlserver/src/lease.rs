@@ -11,10 +11,12 @@ use tenure_support::{
     connecting, delegate_sql_store,
     sql::{LeaseBackend, LeaseStore},
 };
+use tokio::time::Instant;
 
 use crate::{address::Address, database::Database};
 
 /// Leases in a SQL Server table. Clones are cheap, and share up to four connections.
+/// Calls that may wait for a row, such as fence checks, share up to four more.
 #[derive(Clone, Debug)]
 pub struct SqlServerStore(LeaseStore<Database>);
 
@@ -35,9 +37,11 @@ impl SqlServerStore {
     /// if the database is read-only or `tempdb`, or the server is older than 2016.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
+        let started = Instant::now();
         let connecting = Database::connect(&address, Tenancy::Term);
         let (database, guarantees) =
             connecting::within(&address, address.connect_timeout, connecting).await?;
+        database.pool.open_row_waits_if_slow(started).await;
         Ok(Self(LeaseStore::with_tickets(
             database,
             guarantees,
@@ -53,7 +57,8 @@ impl SqlServerStore {
 
     /// Commits the next token of a lock that a transaction holds.
     pub(crate) async fn count(&self, lock: &LockName) -> Result<Token, StoreError> {
-        let count = self.0.backend().pool.run(applock::count(lock.as_bytes()), None).await?;
+        let pool = self.0.backend().pool.for_row_waits();
+        let count = pool.run(applock::count(lock.as_bytes()), None).await?;
         let token = u64::try_from(count).ok().and_then(Token::new);
         token.ok_or_else(|| StoreError::unknown("the token counter is not a positive number"))
     }
@@ -65,6 +70,7 @@ impl LeaseBackend for Database {
     }
 
     async fn execute(&self, call: Call<'_>) -> Result<Reply, StoreError> {
+        let _admitted = self.pool.admit(&call).await?;
         self.pool.run(lease::start(call.lock.as_bytes(), call.request), call.time_left).await
     }
 

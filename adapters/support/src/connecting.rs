@@ -7,6 +7,8 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_store::{ConnectError, StoreError, UrlOptions};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::timeouts;
+
 /// The default of `connect_timeout`.
 pub const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -44,6 +46,13 @@ pub fn take_timeout(options: &mut UrlOptions) -> Result<Duration, ConnectError> 
                 .into(),
         )),
     }
+}
+
+/// Returns whether a connect that began at `started` took so long that a request could time out
+/// while it opens a further connection. That connection should then be opened in advance.
+#[must_use]
+pub fn was_slow(started: Instant) -> bool {
+    started.elapsed() > timeouts::DEFAULT / 2
 }
 
 /// Limits a store's `connect` or `init`.

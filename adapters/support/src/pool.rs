@@ -20,6 +20,10 @@ const MAX_CONNECTIONS: usize = 4;
 /// The number of requests pending on every connection at which the pool opens another.
 const GROW_THRESHOLD: usize = 4;
 
+/// A number of requests at which the pool has all its connections, and each has a short queue.
+#[cfg(feature = "sql")]
+pub(crate) const FULL_LOAD: usize = MAX_CONNECTIONS * GROW_THRESHOLD;
+
 /// A connector whose connections execute one request at a time.
 pub trait PoolConnector: Connector {
     /// Returns the number of requests that are running or queued on `connection`.

@@ -10,7 +10,10 @@ use tenure_store::{
     Admin, Answer, Call, ConnectError, Executing, Fences, Grant, Guarantees, Inspecting,
     Inspection, Leaders, LockName, LockStatus, Profile, Store, StoreError,
 };
-use tenure_support::{connecting, race_connect, timeouts};
+use tenure_support::{
+    admission::{AcquireLimit, BackgroundLimit},
+    connecting, race_connect, timeouts,
+};
 use zookeeper_client::Error;
 
 use crate::{
@@ -33,6 +36,10 @@ const SURVEY_STAGGER: Duration = Duration::from_millis(250);
 /// The least time that the self-check allows each of its further connections.
 const PROBE_TIME: Duration = Duration::from_secs(1);
 
+/// The most acquires in flight, and the most requests that belong to no lease. The server answers a
+/// session's requests in order.
+const MAX_IN_FLIGHT: usize = 128;
+
 /// Locks in ZooKeeper. Cheap to clone; all clones share their sessions.
 #[derive(Clone, Debug)]
 pub struct ZooKeeperStore(pub(crate) Arc<Shared>, Mode);
@@ -42,6 +49,8 @@ pub struct ZooKeeperStore(pub(crate) Arc<Shared>, Mode);
 pub(crate) struct Shared {
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) attempts: Arc<Attempts>,
+    acquires: AcquireLimit,
+    background: BackgroundLimit,
     guarantees: Guarantees,
     scope: String,
 }
@@ -103,7 +112,10 @@ impl ZooKeeperStore {
         let attempts = Arc::<Attempts>::default();
         let sessions = Arc::new(Sessions::new(address, Arc::clone(&attempts), tick));
         sessions.insert(DEFAULT_TTL, opened);
-        Ok(Self(Arc::new(Shared { sessions, attempts, guarantees, scope }), Mode::Exclusive))
+        let acquires = AcquireLimit::new(MAX_IN_FLIGHT);
+        let background = BackgroundLimit::new(MAX_IN_FLIGHT);
+        let shared = Shared { sessions, attempts, acquires, background, guarantees, scope };
+        Ok(Self(Arc::new(shared), Mode::Exclusive))
     }
 
     /// Returns a session for requests that belong to no lock.
@@ -126,6 +138,7 @@ async fn survey(address: &Address, limit: Duration) -> Survey {
 
 impl Shared {
     async fn execute(&self, mode: Mode, call: Call<'_>) -> Result<Answer, StoreError> {
+        let _admitted = self.acquires.admit(&call, self.sessions.address()).await?;
         let nonce = call.request.nonce();
         let lock = LockPath::of(call.lock.as_bytes());
         let limit = timeouts::before_sending(call.time_left);
@@ -273,6 +286,7 @@ impl Shared {
     ) -> Result<T, StoreError> {
         let address = self.sessions.address();
         timeouts::reply(address, async {
+            let _admitted = self.background.admit(address).await?;
             request.await.map_err(|error| with_node(failed(address, &error), Some(node)))
         })
         .await

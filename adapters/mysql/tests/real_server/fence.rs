@@ -2,17 +2,16 @@
 
 use std::fmt::Debug;
 
+use tenure_core::Reply;
 use tenure_mysql::{
     MySqlStore, fence, init,
     mysql_async::{TxOpts, prelude::Queryable as _},
 };
 use tenure_servers::Proxy;
 use tenure_store::{FenceError, Store as _};
+use tokio::task::JoinSet;
 
-use crate::{
-    asking::{in_time, token},
-    database::Database,
-};
+use crate::{asking::*, database::Database};
 
 /// Returns the offered token and the fence's highest token. Panics unless the token was stale.
 fn stale(result: Result<impl Debug, FenceError>) -> (u64, u64) {
@@ -157,4 +156,30 @@ async fn init_is_repeatable_and_safe_to_run_concurrently() {
     init(&url).await.unwrap();
     let kept = database.store().await.fences().unwrap().admit(b"orders", token(33)).await;
     assert_eq!(stale(kept), (33, 34));
+}
+
+#[tokio::test]
+async fn fence_calls_that_wait_for_a_row_delay_no_lease() {
+    /// On four connections, so many calls wait for longer than any request may.
+    const CALLERS: usize = 60;
+
+    let database = Database::new().await;
+    let store = database.store().await;
+    let held = name("held");
+    acquired(&store, &held, 1).await;
+    let mut client = database.client().await;
+    let mut transaction = client.start_transaction(TxOpts::default()).await.unwrap();
+    fence::install(&mut transaction, b"doc", token(1)).await.unwrap();
+
+    let mut blocked = JoinSet::new();
+    for _ in 0..CALLERS {
+        let store = store.clone();
+        blocked.spawn(async move { store.fences().unwrap().install(b"doc", token(2)).await });
+    }
+    database.waits_for_row().await;
+
+    assert_eq!(execute(&store, &held, renew(1)).await.unwrap(), Reply::Renewed { term: TTL });
+    assert_eq!(execute(&store, &held, release(1)).await.unwrap(), Reply::Released);
+    acquired(&store, &name("free"), 2).await;
+    assert!(blocked.join_all().await.iter().all(Result::is_err));
 }

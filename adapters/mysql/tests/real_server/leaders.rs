@@ -46,6 +46,8 @@ async fn an_oversized_value_is_refused_and_keeps_the_connection() {
     let lock = name(&"x".repeat(4096));
     let leaders = store.leaders().unwrap();
     let token = acquired(&store, &lock, 1).await;
+    // This opens the connection that fence checks and leaders' values share.
+    store.fences().unwrap().install(b"orders", token).await.unwrap();
     let connections = proxy.connections();
     let leader = Leader { nonce: nonce(1), token, edition: 1 };
 

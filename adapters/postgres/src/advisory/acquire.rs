@@ -6,7 +6,7 @@ use tenure_core::{Failure, Promise, Reply, RequestKind, Token};
 use tenure_dialects::postgres::advisory::{self, Locked, Observation};
 use tenure_store::{Call, StoreError, WaitProgress};
 use tenure_support::{
-    admission::ROW_TIMEOUT,
+    admission::{AcquireLimit, ROW_TIMEOUT},
     session_wait::{SessionLock, before_timeout},
     timeouts,
 };
@@ -17,7 +17,6 @@ use super::{
     pool::{Checkout, PendingAttempt, Pool},
     state::{Attempt, Holding, Mode},
 };
-use crate::acquire_limit::AcquireLimit;
 
 /// An acquire in progress. It is undone if it is dropped before it holds the lock.
 pub(super) struct Acquire<'a> {
@@ -52,7 +51,7 @@ impl<'a> Acquire<'a> {
     /// Asks for the lock without waiting. With `reads_holder`, a refusal names the holder.
     pub(super) async fn send_try(&self, reads_holder: bool) -> Result<Reply, StoreError> {
         let call = Call { time_left: self.time_left(), ..*self.call };
-        let _permit = self.tries.admit(&call, self.pool.address()).await?;
+        let _admitted = self.tries.admit(&call, self.pool.address()).await?;
         let checkout = self.checkout(Mode::Try).await?;
         let session = &checkout.connection.session;
 

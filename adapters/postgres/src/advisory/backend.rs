@@ -15,7 +15,7 @@ use tenure_dialects::{
 };
 use tenure_store::{Call, Grant, Inspection, LeaderRecord, LockName, StoreError};
 use tenure_support::{
-    admission::ROW_TIMEOUT,
+    admission::{AcquireLimit, BackgroundLimit, ROW_TIMEOUT},
     session_wait::{SessionWait, before_timeout, unwatched_progress},
     sql::{Datum, PrunedBatch, Rows, Tables, from_dialect_error, unknown_state},
     timeouts,
@@ -23,27 +23,39 @@ use tenure_support::{
 
 use super::{
     acquire::{Acquire, granted, undone},
+    connection::LockConnection,
     gates::Gates,
     pool::Pool,
+    row_wait_connector::RowWaitConnector,
     state::{Attempt, Holding},
 };
-use crate::acquire_limit::AcquireLimit;
+use crate::row_waits::{NO_WAIT, RowWaits};
 
 /// The most non-blocking acquires in flight. Renewals use the same sessions, and a renewal that
 /// times out behind too many acquires ends every lock of its session.
 const MAX_TRIES: usize = 64;
 
+/// The most fence checks, reads and holder records in flight on those sessions.
+const MAX_BACKGROUND: usize = 32;
+
 /// The advisory locks of one database.
-#[derive(Debug)]
 pub(super) struct Backend {
     pool: Arc<Pool>,
     gates: Gates,
     tries: AcquireLimit,
+    background: BackgroundLimit,
+    pub(super) row_waits: RowWaits<RowWaitConnector>,
 }
 
 impl Backend {
     pub(super) fn new(pool: Arc<Pool>) -> Self {
-        Self { pool, gates: Gates::default(), tries: AcquireLimit::new(MAX_TRIES) }
+        Self {
+            row_waits: RowWaits::new(RowWaitConnector(Arc::clone(&pool))),
+            pool,
+            gates: Gates::default(),
+            tries: AcquireLimit::new(MAX_TRIES),
+            background: BackgroundLimit::new(MAX_BACKGROUND),
+        }
     }
 
     /// Executes one request. `shared` selects a reader's lock instead of an exclusive one.
@@ -151,12 +163,25 @@ impl Backend {
         Ok(if readers.is_empty() { Inspection::Free } else { Inspection::Shared { readers } })
     }
 
-    /// Runs an operation that takes no advisory lock.
+    /// Runs an operation that takes no advisory lock, and waits for no row.
     async fn run<'a, C: Conversation<'a>>(
         &self,
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
+        let _admitted = self.background.admit(self).await?;
         self.pool.any_session().await?.connection.session.converse(operation).await
+    }
+
+    /// Runs an operation that may meet a locked row. `start` is told how long it may wait.
+    async fn run_on_row<'a, C: Conversation<'a>>(
+        &self,
+        start: impl Fn(Duration) -> (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
+        let first_try = self.run(start(NO_WAIT)).await;
+        let wait = |connection: Arc<LockConnection>| async move {
+            connection.session.converse(start(ROW_TIMEOUT)).await
+        };
+        self.row_waits.wait_if_locked(first_try, wait).await
     }
 }
 
@@ -166,7 +191,7 @@ impl Tables for Backend {
         resource: &[u8],
         token: Token,
     ) -> Result<Result<(), StaleToken>, StoreError> {
-        self.run(fence::install(resource, token, Some(ROW_TIMEOUT))).await
+        self.run_on_row(|timeout| fence::install(resource, token, Some(timeout))).await
     }
 
     async fn install_read(
@@ -174,7 +199,7 @@ impl Tables for Backend {
         resource: &[u8],
         token: ReadToken,
     ) -> Result<Result<(), StaleToken>, StoreError> {
-        self.run(fence::install_read(resource, token, Some(ROW_TIMEOUT))).await
+        self.run_on_row(|timeout| fence::install_read(resource, token, Some(timeout))).await
     }
 
     async fn admit_read(
@@ -190,7 +215,15 @@ impl Tables for Backend {
     }
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let _admitted = self.background.admit(self).await?;
         self.pool.any_session().await?.connection.session.all_rows(statement).await
+    }
+
+    async fn rows_with_wait(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        let send = |connection: Arc<LockConnection>| async move {
+            connection.session.all_rows(statement).await
+        };
+        self.row_waits.send(send).await
     }
 
     async fn proclaim(
@@ -199,8 +232,10 @@ impl Tables for Backend {
         leader: Leader,
         value: &[u8],
     ) -> Result<bool, StoreError> {
-        self.run(leader::proclaim(Kind::Advisory, lock.as_bytes(), leader, value, ROW_TIMEOUT))
-            .await
+        self.run_on_row(|timeout| {
+            leader::proclaim(Kind::Advisory, lock.as_bytes(), leader, value, timeout)
+        })
+        .await
     }
 
     async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
@@ -208,8 +243,17 @@ impl Tables for Backend {
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
-        let page = self.run(prune::advisory(after)).await?;
+        let prune = |connection: Arc<LockConnection>| async move {
+            connection.session.converse(prune::advisory(after)).await
+        };
+        let page = self.row_waits.send(prune).await?;
         Ok(PrunedBatch { removed: page.removed, next: page.next })
+    }
+}
+
+impl fmt::Debug for Backend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backend").field("pool", &self.pool).finish_non_exhaustive()
     }
 }
 

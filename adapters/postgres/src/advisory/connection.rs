@@ -20,6 +20,12 @@ pub(crate) struct LockConnection {
     pub(super) silence_limit: SilenceLimit,
 }
 
+impl AsRef<Session> for LockConnection {
+    fn as_ref(&self) -> &Session {
+        &self.session
+    }
+}
+
 impl LockConnection {
     /// Makes a checked session ready for locks, in one round trip.
     pub(super) async fn set_up(id: u64, mut session: Session) -> Result<Self, Error> {

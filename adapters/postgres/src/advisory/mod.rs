@@ -6,6 +6,7 @@ mod connection;
 mod gates;
 mod heartbeat;
 mod pool;
+mod row_wait_connector;
 mod silence_limit;
 mod state;
 mod store;

@@ -297,6 +297,14 @@ impl Pool {
         }
     }
 
+    /// Opens a session that is not part of the pool, and so is never asked for a lock.
+    pub(super) async fn open_apart(&self) -> Result<LockConnection, StoreError> {
+        let (id, session) = self.log_in().await?;
+        check_advisory_session(&session).await?;
+        let connection = LockConnection::set_up(id, session).await;
+        connection.map_err(|error| not_connected(&self.address, &error))
+    }
+
     async fn open(&self) -> Result<Arc<LockConnection>, StoreError> {
         let (id, session) = self.log_in().await?;
         check_advisory_session(&session).await?;

@@ -89,7 +89,7 @@ impl State {
         });
     }
 
-    /// Picks the session with the fewest locks, because waiting for a row delays their renewals.
+    /// Picks the session with the fewest locks, because a statement delays their renewals.
     pub(super) fn any_session(&mut self) -> Option<Arc<LockConnection>> {
         let available = self.connections.iter_mut().filter(|entry| entry.is_available());
         let entry = available.min_by_key(|entry| entry.families.len())?;

@@ -11,6 +11,7 @@ use tenure_support::{
     sql::{ReaderStore, SharedView, TableService, admin},
     timeouts,
 };
+use tokio::time::Instant;
 
 use super::{backend::Backend, pool::Pool};
 use crate::{address::Address, self_check::Checked, tables::delegate_tables};
@@ -24,6 +25,7 @@ use crate::{address::Address, self_check::Checked, tables::delegate_tables};
 /// Uncontended locks share up to four connections. Waiting takes one more connection for each lock;
 /// this store's waiters for that lock are served in FIFO order. A wait of at most a second leaves
 /// another connection open beside it. Each reader of a lock needs a connection of its own.
+/// Calls that wait for a locked row, such as a fence's, share one more.
 ///
 /// These locks cannot be listed, because the server does not keep their names.
 #[derive(Clone)]
@@ -48,8 +50,11 @@ impl PostgresAdvisoryStore {
     /// schema of the database has a token counter.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        connecting::within(&address, address.total_timeout(), Self::connect_to(address.clone()))
-            .await
+        let started = Instant::now();
+        let connecting = Self::connect_to(address.clone());
+        let store = connecting::within(&address, address.total_timeout(), connecting).await?;
+        store.backend().row_waits.open_if_slow(started).await;
+        Ok(store)
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {

@@ -21,54 +21,100 @@ use tenure_store::{
     Profile, Renewals, StoreError, Unanswered,
 };
 use tenure_support::{
-    admission::{LeaseConnection as _, ROW_TIMEOUT, Scheduler},
+    admission::{AcquireLimit, BackgroundLimit, LeaseConnection as _, ROW_TIMEOUT, Scheduler},
     reservations::{self, Reservable},
     sql::{LeaseBackend, PrunedBatch, Rows, Tables, admin::break_outcome},
     timeouts,
 };
 
 use super::{
-    connection::{Connection, LeaseConnector},
+    connection::{Connection, LeaseConnector, RowWaitConnector},
     wakeups::{Wait, Waiter, key_of},
 };
-use crate::{acquire_limit::AcquireLimit, self_check::TokenCounter};
+use crate::{
+    row_waits::{NO_WAIT, RowWaits},
+    self_check::TokenCounter,
+};
 
-/// The most shared acquires and cancellations in flight. Each takes a commit of its own, and renewals
-/// queue behind them on the same connection.
+/// The most shared acquires in flight. Each takes a commit of its own, and renewals queue behind them
+/// on the same connection.
 const MAX_JOINS: usize = 4;
+
+/// The most fence checks, reads and holder records in flight beside the renewals.
+const MAX_BACKGROUND: usize = 32;
+
+/// The same behind a pooler, where each of them takes a round trip of its own.
+const MAX_POOLED_BACKGROUND: usize = 4;
 
 /// The lease table of one schema.
 pub(super) struct Backend {
     scheduler: Arc<Scheduler<LeaseConnector>>,
     joins: AcquireLimit,
+    background: BackgroundLimit,
+    pub(super) row_waits: RowWaits<RowWaitConnector>,
     pub(super) counter: TokenCounter,
 }
 
 impl Backend {
     pub(super) fn new(connector: LeaseConnector, first: Connection, counter: TokenCounter) -> Self {
+        let background = if connector.pooled { MAX_POOLED_BACKGROUND } else { MAX_BACKGROUND };
+        let row_waits = RowWaits::new(RowWaitConnector(connector.clone()));
         let scheduler = Scheduler::new(connector);
         scheduler.connection().set(first);
-        Self { scheduler: Arc::new(scheduler), joins: AcquireLimit::new(MAX_JOINS), counter }
+        Self {
+            scheduler: Arc::new(scheduler),
+            joins: AcquireLimit::new(MAX_JOINS),
+            background: BackgroundLimit::new(background),
+            row_waits,
+            counter,
+        }
     }
 
-    /// Runs an operation that is not a lease's request, and so has no deadline of its own.
+    /// Runs an operation that is not a lease's request, and waits for no row.
     pub(super) async fn run<'a, C: Conversation<'a>>(
         &self,
         operation: (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
-        let connection = self.scheduler.connection().get(None).await?;
-
-        // The session is discarded if no reply comes in time. `over` records that one has come.
-        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.discard());
-        let reply = connection.converse(operation).await;
-        unanswered.over();
-        reply
+        self.beside_renewals(|connection| async move { connection.converse(operation).await }).await
     }
 
     /// Sends a query that has no parameters, returns no rows and waits for no lock.
     pub(super) async fn run_simple(&self, query: &str) -> Result<(), StoreError> {
-        let run = async { self.scheduler.connection().get(None).await?.run_simple(query).await };
+        let run = async {
+            let _admitted = self.background.admit(self).await?;
+            self.scheduler.connection().get(None).await?.run_simple(query).await
+        };
         timeouts::reply(self, run).await
+    }
+
+    /// Runs an operation that may meet a locked row. `start` is told how long it may wait.
+    async fn run_on_row<'a, C: Conversation<'a>>(
+        &self,
+        start: impl Fn(Duration) -> (C, Step<'a, C::Reply>),
+    ) -> Result<C::Reply, StoreError> {
+        let start = &start;
+        let first_try = self.beside_renewals(|connection| async move {
+            connection.try_converse(start(NO_WAIT)).await
+        });
+        let wait = |connection: Arc<Connection>| async move {
+            connection.converse(start(ROW_TIMEOUT)).await
+        };
+        self.row_waits.wait_if_locked(first_try.await?, wait).await
+    }
+
+    /// Sends a request that has no deadline of its own, on the connection that renews.
+    async fn beside_renewals<T, F: Future<Output = Result<T, StoreError>>>(
+        &self,
+        request: impl FnOnce(Arc<Connection>) -> F,
+    ) -> Result<T, StoreError> {
+        let _admitted = self.background.admit(self).await?;
+        let connection = self.scheduler.connection().get(None).await?;
+
+        // The session is discarded if no reply comes in time. `over` records that one has come.
+        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.discard());
+        let reply = request(Arc::clone(&connection)).await;
+        unanswered.over();
+        reply
     }
 
     fn connector(&self) -> &LeaseConnector {
@@ -102,12 +148,7 @@ impl Backend {
         start: impl FnOnce(Duration) -> (C, Step<'a, C::Reply>),
     ) -> Result<C::Reply, StoreError> {
         let time_left = call.time_left.unwrap_or(timeouts::DEFAULT);
-        let _permit =
-            if let RequestKind::Acquire { .. } | RequestKind::Unwatch { .. } = call.request {
-                Some(self.joins.admit(&call, self).await?)
-            } else {
-                None
-            };
+        let _admitted = self.joins.admit(&call, self).await?;
         let connection = self.scheduler.connection().get(call.time_left).await?;
         let unanswered = Unanswered::new(time_left, || connection.discard());
 
@@ -191,7 +232,7 @@ impl LeaseBackend for Backend {
         token: Token,
     ) -> Result<BreakOutcome, StoreError> {
         let statement = shared::break_reader(Key::of(lock.as_bytes()), token, ROW_TIMEOUT);
-        Ok(break_outcome(&self.rows(&statement).await?))
+        Ok(break_outcome(&self.rows_with_wait(&statement).await?))
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<Observation, StoreError> {
@@ -220,6 +261,7 @@ impl Reservable for Backend {
         let lock = call.lock.as_bytes();
         let seniority = call.notices.seniority();
         let buffer = &mut reservation::Buffer::default();
+        let _admitted = self.background.admit(self).await?;
         self.send_unbatched(call, |timeout| {
             reservation::start(lock, call.request, seniority, timeout, buffer)
         })
@@ -255,7 +297,7 @@ impl Tables for Backend {
         resource: &[u8],
         token: Token,
     ) -> Result<Result<(), StaleToken>, StoreError> {
-        self.run(fence::install(resource, token, Some(ROW_TIMEOUT))).await
+        self.run_on_row(|timeout| fence::install(resource, token, Some(timeout))).await
     }
 
     async fn install_read(
@@ -263,7 +305,7 @@ impl Tables for Backend {
         resource: &[u8],
         token: ReadToken,
     ) -> Result<Result<(), StaleToken>, StoreError> {
-        self.run(fence::install_read(resource, token, Some(ROW_TIMEOUT))).await
+        self.run_on_row(|timeout| fence::install_read(resource, token, Some(timeout))).await
     }
 
     async fn admit_read(
@@ -279,11 +321,11 @@ impl Tables for Backend {
     }
 
     async fn rows(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
-        let connection = self.scheduler.connection().get(None).await?;
-        let unanswered = Unanswered::new(timeouts::DEFAULT, || connection.discard());
-        let rows = connection.all_rows(statement).await;
-        unanswered.over();
-        rows
+        self.beside_renewals(|connection| async move { connection.all_rows(statement).await }).await
+    }
+
+    async fn rows_with_wait(&self, statement: &Statement<'_>) -> Result<Rows, StoreError> {
+        self.row_waits.send(|connection| async move { connection.all_rows(statement).await }).await
     }
 
     async fn proclaim(
@@ -292,7 +334,10 @@ impl Tables for Backend {
         leader: Leader,
         value: &[u8],
     ) -> Result<bool, StoreError> {
-        self.run(leader::proclaim(Kind::Lease, lock.as_bytes(), leader, value, ROW_TIMEOUT)).await
+        self.run_on_row(|timeout| {
+            leader::proclaim(Kind::Lease, lock.as_bytes(), leader, value, timeout)
+        })
+        .await
     }
 
     async fn leader(&self, lock: &LockName) -> Result<Option<LeaderRecord>, StoreError> {
@@ -300,8 +345,10 @@ impl Tables for Backend {
     }
 
     async fn prune_batch(&self, after: Option<Key>) -> Result<PrunedBatch, StoreError> {
-        // Pruning waits for other sessions, and renewals must not wait with it.
-        let page = self.connector().open().await?.converse(prune::leases(after)).await?;
+        let prune = |connection: Arc<Connection>| async move {
+            connection.converse(prune::leases(after)).await
+        };
+        let page = self.row_waits.send(prune).await?;
         Ok(PrunedBatch { removed: page.removed, next: page.next })
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::future::join3;
+use futures_util::{FutureExt as _, future::join3};
 use tenure_core::Reply;
 use tenure_dialects::{
     postgres::{batches, lease, permit, reservation, table_lock::Table},
@@ -49,12 +49,16 @@ SELECT set_config('default_transaction_isolation', 'read committed', false),
 SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'";
 
 /// Opens connections to the lease table.
+#[derive(Clone)]
 pub(super) struct LeaseConnector {
     address: Address,
     /// Whether the first connection could not be proven to be pinned.
     pub(super) pooled: bool,
     pub(super) wakeups: Arc<Wakeups>,
 }
+
+/// Opens the connection on which statements wait for rows. It never listens.
+pub(super) struct RowWaitConnector(pub(super) LeaseConnector);
 
 /// A session that many requests share, and that may listen for releases.
 pub(super) struct Connection {
@@ -120,6 +124,34 @@ impl fmt::Display for LeaseConnector {
     }
 }
 
+impl Connector for RowWaitConnector {
+    type Connection = Connection;
+
+    async fn connect(&self) -> Result<Connection, StoreError> {
+        self.0.open().await
+    }
+
+    fn connect_timeout(&self) -> Duration {
+        self.0.connect_timeout()
+    }
+
+    fn is_healthy(connection: &Connection) -> bool {
+        LeaseConnector::is_healthy(connection)
+    }
+}
+
+impl fmt::Display for RowWaitConnector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl AsRef<Session> for Connection {
+    fn as_ref(&self) -> &Session {
+        &self.session
+    }
+}
+
 impl Connection {
     async fn set_up(mut session: Session, is_pinned: bool) -> Result<Self, StoreError> {
         let tables = if is_pinned {
@@ -141,14 +173,24 @@ impl Connection {
     }
 
     /// Runs one of the dialect's operations, unless a table of its first statement is locked.
-    pub(super) async fn converse<'a, C: Conversation<'a>>(
+    pub(super) fn converse<'a, C: Conversation<'a>>(
         &self,
         operation: (C, Step<'a, C::Reply>),
-    ) -> Result<C::Reply, StoreError> {
+    ) -> impl Future<Output = Result<C::Reply, StoreError>> {
+        // An `async fn` would keep a second copy of `operation` in every request's future.
+        self.try_converse(operation).map(Result::flatten)
+    }
+
+    /// Like [`converse`](Self::converse). The outer error is that of an operation that was not sent.
+    pub(super) async fn try_converse<'a, C: Conversation<'a>>(
+        &self,
+        operation: (C, Step<'a, C::Reply>),
+    ) -> Result<Result<C::Reply, StoreError>, StoreError> {
         let text = if let Step::Send(statement) = &operation.1 { statement.text() } else { "" };
         let uses = |table: Table| table.is_used_by(text);
         self.tables.pass(&self.session, uses).await?;
-        self.session.converse(operation).await.inspect_err(|error| self.tables.failed(error, uses))
+        let reply = self.session.converse(operation).await;
+        Ok(reply.inspect_err(|error| self.tables.failed(error, uses)))
     }
 
     /// Sends one statement unless one of its tables is locked, and returns all its rows.

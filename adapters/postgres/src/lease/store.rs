@@ -4,6 +4,7 @@ use tenure_core::Token;
 use tenure_dialects::postgres::advisory;
 use tenure_store::{ConnectError, Store as _, StoreError};
 use tenure_support::{connecting, delegate_sql_store, sql::LeaseStore, timeouts};
+use tokio::time::Instant;
 
 use super::{backend::Backend, connection::LeaseConnector};
 use crate::{
@@ -13,6 +14,7 @@ use crate::{
 };
 
 /// A store that keeps leases in a PostgreSQL table. Clones are cheap and share one connection.
+/// A second one is opened when a call must wait for a locked row, such as a fence's.
 ///
 /// Concurrent requests share statements and commits, and renewals go first. An acquire fails with
 /// [`ErrorKind::Overloaded`](tenure_store::ErrorKind::Overloaded) if the server cannot take it in
@@ -39,8 +41,11 @@ impl PostgresStore {
     /// 12.
     pub async fn connect(url: &str) -> Result<Self, ConnectError> {
         let address = Address::parse(url)?;
-        connecting::within(&address, address.total_timeout(), Self::connect_to(address.clone()))
-            .await
+        let started = Instant::now();
+        let connecting = Self::connect_to(address.clone());
+        let store = connecting::within(&address, address.total_timeout(), connecting).await?;
+        store.0.backend().row_waits.open_if_slow(started).await;
+        Ok(store)
     }
 
     async fn connect_to(address: Address) -> Result<Self, ConnectError> {

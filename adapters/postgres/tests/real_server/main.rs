@@ -17,6 +17,7 @@ mod fenced;
 mod fenced_advisory;
 mod leaders;
 mod lease;
+mod locked_rows;
 mod locked_tables;
 mod migrations;
 mod permits;

@@ -22,6 +22,7 @@ use tokio::{
 use super::{
     capacity::{Capacity, load_of},
     connection::{LeaseConnection, Operation, ROW_TIMEOUT, Request},
+    overload::TOO_MANY_REQUESTS,
     queue::{Batch, Lane, Pending, Queue, Refusal},
 };
 use crate::{
@@ -312,10 +313,7 @@ impl<C: Connector<Connection: LeaseConnection>> Shared<C> {
                 "this client holds {held} leases, and could not renew more in time; release some, \
                  use a longer TTL, or use a faster server"
             ),
-            Refusal::QueueFull | Refusal::WaitedTooLong => {
-                "requests arrive faster than the server answers them; send fewer at once, or use \
-                 a longer TTL"
-            }
+            Refusal::QueueFull | Refusal::WaitedTooLong => TOO_MANY_REQUESTS,
         };
         // A crowd of waiters must neither retry often nor all at once.
         let retry_after = if let RequestKind::Acquire { nonce, term, .. } = kind {

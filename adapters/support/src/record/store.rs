@@ -19,7 +19,10 @@ use super::{
     cache::RecordCache,
     throttling::retry_throttled,
 };
-use crate::attempts::Attempts;
+use crate::{admission::AcquireLimit, attempts::Attempts};
+
+/// Acquires leave one of an HTTP client's four connections to renewals and releases.
+const MAX_ACQUIRES: usize = 3;
 
 /// The number of queues for fence checks. The checks of one resource always share a queue.
 const FENCE_QUEUES: usize = 16;
@@ -33,6 +36,7 @@ pub struct RecordStore<B> {
     scope: String,
     cache: RecordCache,
     attempts: Attempts,
+    acquires: AcquireLimit,
     fence_queues: [Mutex<()>; FENCE_QUEUES],
 }
 
@@ -64,6 +68,7 @@ impl<B: Backend> RecordStore<B> {
             scope,
             cache: RecordCache::default(),
             attempts: Attempts::default(),
+            acquires: AcquireLimit::new(MAX_ACQUIRES),
             fence_queues: Default::default(),
         }
     }
@@ -112,6 +117,7 @@ impl<B: Backend> RecordStore<B> {
 
     async fn run(&self, call: Call<'_>) -> Result<Reply, StoreError> {
         let attempt = self.attempts.begin(call.request);
+        let _admitted = self.acquires.admit(&call, &self.backend).await?;
         let started = record::start(call.request, self.cache.get(call.lock), now());
         self.converse(call.lock, started, || attempt.ensure_active()).await
     }

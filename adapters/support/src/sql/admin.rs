@@ -155,7 +155,10 @@ pub async fn break_lock(
     token: Token,
 ) -> Result<BreakOutcome, StoreError> {
     let advice = match backend.admin_statements().break_lock(Key::of(lock.as_bytes()), token) {
-        Ok(statement) => return Ok(break_outcome(&rows(backend, statement).await?)),
+        Ok(statement) => {
+            let freed = retry(backend, || backend.rows_with_wait(&statement)).await?;
+            return Ok(break_outcome(&freed));
+        }
         Err(advice) => advice,
     };
     let status = LockStatus::new(lock.clone(), store.inspect(lock).await?);

@@ -15,7 +15,10 @@ use tokio::{
 };
 
 use super::{error::connection_lost, session::Session, silence};
-use crate::timeouts;
+use crate::{
+    admission::overload::{longest_wait, overloaded},
+    timeouts,
+};
 
 /// The statements that take, check and release locks in one session.
 pub trait LockSession: Send + 'static {
@@ -72,6 +75,7 @@ pub(super) struct LockTask {
 
 struct Request {
     queued: Instant,
+    time_left: Option<Duration>,
     lock: LockName,
     kind: RequestKind,
     notices: Notices,
@@ -85,6 +89,7 @@ impl LockTask {
             session,
             held: HashMap::new(),
             silence_limit: silence::DEFAULT_LIMIT,
+            last_served: Instant::now(),
             requests: requests.downgrade(),
         };
         Self { requests, task: tokio::spawn(serve(locks, arrivals)).abort_handle() }
@@ -98,7 +103,9 @@ impl LockTask {
         let (reply, answer) = oneshot::channel();
         let lock = call.lock.clone();
         let notices = call.notices.clone();
-        let request = Request { queued: Instant::now(), lock, kind: call.request, notices, reply };
+        notices.admission().hold_back();
+        let Call { request: kind, time_left, .. } = *call;
+        let request = Request { queued: Instant::now(), time_left, lock, kind, notices, reply };
         if self.requests.send(request).is_err() {
             return Err(StoreError::not_sent(format!("{server}: the connection has ended")));
         }
@@ -149,11 +156,12 @@ async fn serve<S: LockSession>(
     }
 }
 
-/// Serves holders before acquires, each of which takes a commit. Behind many acquires a holder's
+/// Serves probes first, and acquires last, as each takes a commit. Behind many requests a holder's
 /// probe would time out, and its disconnect would then close the session for everybody.
 #[derive(Default)]
 struct Queue {
-    holders: VecDeque<Request>,
+    probes: VecDeque<Request>,
+    releases: VecDeque<Request>,
     acquires: VecDeque<Request>,
 }
 
@@ -162,6 +170,10 @@ impl Queue {
         if let RequestKind::Acquire { .. } = request.kind {
             return self.acquires.push_back(request);
         }
+        if let RequestKind::Renew { .. } = request.kind {
+            return self.probes.push_back(request);
+        }
+
         // A release cancels the same attempt's queued acquire, which it would otherwise overtake.
         let own = |acquire: &Request| {
             acquire.kind.nonce() == request.kind.nonce() && acquire.lock == request.lock
@@ -170,11 +182,13 @@ impl Queue {
         if let Some(acquire) = cancelled.and_then(|index| self.acquires.remove(index)) {
             let _ = acquire.reply.send(Err(StoreError::not_sent("the acquire was cancelled")));
         }
-        self.holders.push_back(request);
+        self.releases.push_back(request);
     }
 
     fn pop(&mut self) -> Option<Request> {
-        self.holders.pop_front().or_else(|| self.acquires.pop_front())
+        [&mut self.probes, &mut self.releases, &mut self.acquires]
+            .into_iter()
+            .find_map(VecDeque::pop_front)
     }
 }
 
@@ -184,6 +198,8 @@ struct Locks<S: LockSession> {
     session: S,
     held: HashMap<LockName, Held>,
     silence_limit: Duration,
+    /// When the latest request ended.
+    last_served: Instant,
     requests: mpsc::WeakUnboundedSender<Request>,
 }
 
@@ -198,10 +214,20 @@ struct Held {
 impl<S: LockSession> Locks<S> {
     /// Returns whether it is still certain which locks the session holds.
     async fn serve(&mut self, request: Request) -> bool {
-        let Request { queued, lock, kind, notices, reply } = request;
+        let Request { queued, time_left, lock, kind, notices, reply } = request;
+        // A request with a very short timeout is still sent if it found the session idle.
+        let has_waited = queued < self.last_served;
         let result = match kind {
             RequestKind::Acquire { .. } if reply.is_closed() => return true,
-            RequestKind::Acquire { .. } => self.acquire(&lock, kind, queued, notices).await,
+            RequestKind::Acquire { .. }
+                if has_waited && queued.elapsed() > longest_wait(time_left) =>
+            {
+                Err(overloaded(&self.session.session().channel(None)))
+            }
+            RequestKind::Acquire { .. } => {
+                notices.admission().admit();
+                self.acquire(&lock, kind, queued, notices).await
+            }
             RequestKind::Renew { nonce, term } => {
                 let probed = self.probe(&lock, nonce, term).await;
                 if let Some(held) = self.held.get_mut(&lock).filter(|held| held.nonce == nonce) {
@@ -224,6 +250,7 @@ impl<S: LockSession> Locks<S> {
                  store's profile",
             )),
         };
+        self.last_served = Instant::now();
         let certain = !matches!(&result, Err(error) if error.failure() == Failure::Unknown);
         match reply.send(result) {
             Err(Ok(Reply::Granted { nonce, .. })) => self.release(&lock, nonce).await.is_ok(),
@@ -303,8 +330,9 @@ impl<S: LockSession> Locks<S> {
             let kind = RequestKind::Disconnect { nonce };
             let (reply, _) = oneshot::channel();
             if let Some(requests) = requests.upgrade() {
+                let queued = Instant::now();
                 let _ =
-                    requests.send(Request { queued: Instant::now(), lock, kind, notices, reply });
+                    requests.send(Request { queued, time_left: None, lock, kind, notices, reply });
             }
         });
         true

@@ -56,6 +56,15 @@ pub trait Tables: fmt::Display + Send + Sync + 'static {
         statement: &Statement<'_>,
     ) -> impl Future<Output = Result<Rows, StoreError>> + Send;
 
+    /// Like [`rows`](Self::rows), for a statement that may wait for a row. Like a fence check or a
+    /// leader's value, it must not wait on a connection that renews leases.
+    fn rows_with_wait(
+        &self,
+        statement: &Statement<'_>,
+    ) -> impl Future<Output = Result<Rows, StoreError>> + Send {
+        self.rows(statement)
+    }
+
     /// Publishes a leader's value. Returns `false` if the caller is not the leader.
     fn proclaim(
         &self,
@@ -136,7 +145,9 @@ impl<B: Tables> Fences for TableService<B> {
         let backend = &*self.0;
         let fence = Key::of(&period_fence(lock));
         let statement = backend.admin_statements().reset_fence(fence, expected, new);
-        Box::pin(async move { Ok(!retry(backend, || backend.rows(&statement)).await?.is_empty()) })
+        Box::pin(async move {
+            Ok(!retry(backend, || backend.rows_with_wait(&statement)).await?.is_empty())
+        })
     }
 }
 
@@ -169,7 +180,7 @@ impl<B: Tables> Pruner for TableService<B> {
                 let from = after.unwrap_or(Key::FLOOR);
                 let to = batch.next.unwrap_or(Key::LAST);
                 let holders = backend.admin_statements().prune_holders(from, to);
-                optional(retry(backend, || backend.rows(&holders)).await)?;
+                optional(retry(backend, || backend.rows_with_wait(&holders)).await)?;
                 removed += batch.removed;
                 if batch.next.is_none() {
                     return Ok(removed);
