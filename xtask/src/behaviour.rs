@@ -34,6 +34,9 @@ pub(crate) const STORES: &[&str] = &[
 /// The case that loads the machine for longest. Only the long suite's part `load` runs it.
 pub(crate) const LOAD_CASE: &str = "a_thousand_leases_are_kept_by_one_client";
 
+/// The case whose burst of acquires is small in CI, and has its full size in the part `load`.
+const BURST_CASE: &str = "a_burst_of_acquires_delays_no_renewal_and_no_release";
+
 /// Runs `cargo xtask behaviour [--store NAME]`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let name = match args {
@@ -85,13 +88,23 @@ pub(crate) fn store_steps(report: &mut Report, store: &str) {
     report.tests(&format!("tests: {store}"), tests.env("TENURE_PYTHON", setup::python_program()));
 }
 
-/// Runs [`LOAD_CASE`] on every store, holding the leases for `seconds` if that is given.
+/// Runs [`LOAD_CASE`] on every store, holding the leases for `seconds` if that is given. Then runs
+/// [`BURST_CASE`] at its full size.
 pub(crate) fn load(report: &mut Report, seconds: Option<&str>) {
-    let mut suite = cargo_test(&shell::selection(&["--package=tenure-catalogue".into()]));
+    let case = |name| {
+        let mut suite = cargo_test(&shell::selection(&["--package=tenure-catalogue".into()]));
+        suite.args(["--test=stores", name]);
+        suite
+    };
+
+    let mut leases = case(LOAD_CASE);
     if let Some(seconds) = seconds {
-        suite.env("TENURE_BEHAVIOUR_SECONDS", seconds);
+        leases.env("TENURE_BEHAVIOUR_SECONDS", seconds);
     }
-    report.tests("behaviour: a thousand leases", suite.args(["--test=stores", LOAD_CASE]));
+    report.tests("behaviour: a thousand leases", &mut leases);
+
+    let mut burst = case(BURST_CASE);
+    report.tests("behaviour: a burst of acquires", burst.env("TENURE_BEHAVIOUR_FULL_BURST", "1"));
 }
 
 /// Runs every configuration of a store on a current release of its server.

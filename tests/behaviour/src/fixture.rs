@@ -80,6 +80,15 @@ impl Fixture {
         Ok((self.subject.connect(&address).await?, proxies))
     }
 
+    /// Connects a new client, through proxies if the store allows that.
+    pub(crate) async fn proxied_if_possible(&self) -> Result<(Client, Option<Proxies>)> {
+        if !self.traits().proxied {
+            return Ok((self.client().await?, None));
+        }
+        let (client, proxies) = self.proxied().await?;
+        Ok((client, Some(proxies)))
+    }
+
     /// Starts a proxy for each server, and returns the store's address through them.
     pub(crate) async fn proxied_address(&self) -> Result<(String, Proxies)> {
         let mut proxies = Vec::new();
@@ -172,6 +181,11 @@ impl Proxies {
     /// Delays the servers' replies while `on` is true.
     pub(crate) fn hold(&self, on: bool) {
         self.0.iter().for_each(|proxy| proxy.hold(on));
+    }
+
+    /// Delays each later reply by `time`, as a distant server does.
+    pub(crate) fn delay_replies(&self, time: Duration) {
+        self.0.iter().for_each(|proxy| proxy.pause_before_answers(time));
     }
 
     /// Lets `after` requests pass, then delays one, so that others can overtake it.

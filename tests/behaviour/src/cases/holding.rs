@@ -81,11 +81,7 @@ async fn a_thousand_leases_are_kept_by_one_client(fixture: &Fixture) -> Result<(
     const LEASES: usize = 1_000;
     const CONNECTIONS: usize = 5;
     let _permit = heavy_load().await?;
-    let proxied = if fixture.traits().proxied { Some(fixture.proxied().await?) } else { None };
-    let (client, proxies) = match proxied {
-        Some((client, proxies)) => (client, Some(proxies)),
-        None => (fixture.client().await?, None),
-    };
+    let (client, proxies) = fixture.proxied_if_possible().await?;
 
     let name = fixture.name();
     let ttl = Duration::from_secs(30);

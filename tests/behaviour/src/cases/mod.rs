@@ -11,6 +11,7 @@ mod fence;
 mod granting;
 mod holding;
 mod names;
+mod overload;
 mod periods;
 mod pruning;
 mod releasing;
@@ -32,6 +33,7 @@ pub(crate) const MODULES: &[(&str, &[Case])] = &[
     ("cancelling", cancelling::CASES),
     ("holding", holding::CASES),
     ("releasing", releasing::CASES),
+    ("overload", overload::CASES),
     ("closing", closing::CASES),
     ("names", names::CASES),
     ("tokens", tokens::CASES),
