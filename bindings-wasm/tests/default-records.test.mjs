@@ -389,6 +389,26 @@ test("a record that lands in the application's transaction does not abort it", l
   await lease.release();
 });
 
+test("records have one statement, which a client can prepare, and their values follow it", limit, async (t) => {
+  const statements = new Set();
+  function query(text, values) {
+    if (text.includes("INSERT INTO tenure_v1_holder")) statements.add(text.replace(/; \/\*[^*]*\*\/$/, ""));
+    return single.query({ text, values, queryMode: "extended" });
+  }
+  const pass = timeOf(t);
+  const locks = new LockManager(postgres({ query }, quiet), strict);
+  await operator.query("TRUNCATE tenure_v1_holder");
+
+  for (const name of ["first", "second"]) {
+    const lease = await locks.acquire(name);
+    await pass();
+    await until(async () => (await inTable()) === 1);
+    await lease.release();
+    await until(async () => (await inTable()) === 0);
+  }
+  assert.equal(statements.size, 1);
+});
+
 test("a reader's record removes those of readers that have ended, and no other", limit, async (t) => {
   const pass = timeOf(t);
   const [store] = stores["a pool of one"];

@@ -138,8 +138,12 @@ impl World {
     /// Runs the statement's text as the server would.
     fn run(&mut self, change: &Change, fails_after: usize) -> Vec<u8> {
         let mut reply = Vec::new();
-        for call in change.to_string().split(", pg_").skip(1) {
-            let lock = call.rsplit(' ').next().unwrap().trim_end_matches(')').parse().unwrap();
+        let text = change.to_string();
+        let calls = text.split("(pg_").skip(1).flat_map(|call| {
+            let locks = call.split(['{', '}']).nth(1).unwrap().split(',');
+            locks.map(move |lock| (call, lock.parse().unwrap()))
+        });
+        for (call, lock) in calls {
             let succeeds = if call.starts_with("advisory_unlock_shared") {
                 self.taken.remove(&lock)
             } else if self.holders[lock] == Holder::Silent {

@@ -2,7 +2,9 @@
 //!
 //! These queries share a connection with renewals, so they wait for no lock. An ordinary statement
 //! waits for a [locked table](super::table_lock) before any part of it runs. A `DO` block can take that
-//! lock with `NOWAIT`, but has no parameters, so its values are written as decimal or hexadecimal digits.
+//! lock with `NOWAIT`, but has no parameters, and `pg_stat_statements` keeps an entry for each text of
+//! it. So its values follow its semicolon, as digits in a comment, which it reads from
+//! `current_query()`. A second statement would fail on a client that prepares every query.
 //!
 //! On the application's connection, a block may turn out to have run inside the application's
 //! transaction. So it fails only if it has a transaction of its own, which a simple query can tell by
@@ -73,21 +75,10 @@ impl fmt::Display for Changes<'_> {
         f.write_str(
             "LOCK tenure_v1_holder IN ROW EXCLUSIVE MODE NOWAIT; \
              LOCK tenure_v1_lease IN ACCESS SHARE MODE NOWAIT; \
-             FOR k, t, i IN VALUES ",
-        )?;
-
-        let mut separator = "";
-        for Change { key, token, record } in self.changes {
-            write!(f, "{separator}(decode('{key}', 'hex'), {}, decode('", token.get())?;
-            for byte in *record {
-                write!(f, "{byte:02x}")?;
-            }
-            f.write_str("', 'hex'))")?;
-            separator = ", ";
-        }
-
-        f.write_str(
-            " LOOP DELETE FROM tenure_v1_holder WHERE ctid = ANY (ARRAY(\
+             FOR k, t, i IN SELECT decode(split_part(c, ':', 1), 'hex'), split_part(c, ':', 2), \
+             decode(split_part(c, ':', 3), 'hex') FROM unnest(string_to_array(\
+             substring(current_query(), 'tenure_changes=([0-9a-f:,]+)'), ',')) AS c \
+             LOOP DELETE FROM tenure_v1_holder WHERE ctid = ANY (ARRAY(\
              SELECT ctid FROM tenure_v1_holder AS holder WHERE key = k AND kind = 'lease' \
              AND (token = t OR token < t AND NOT EXISTS (SELECT FROM tenure_v1_lease WHERE key = k \
              AND nonce = 'tenure:1:readers' AND strpos(readers::text, ':' || holder.token || ':') > 0)) \
@@ -95,7 +86,18 @@ impl fmt::Display for Changes<'_> {
              INSERT INTO tenure_v1_holder (key, kind, token, info) SELECT k, 'lease', t, i \
              WHERE i <> '' ON CONFLICT DO NOTHING; END LOOP; \
              EXCEPTION WHEN lock_not_available THEN \
-             IF now() = statement_timestamp() THEN RAISE; END IF; WHEN OTHERS THEN END $$",
-        )
+             IF now() = statement_timestamp() THEN RAISE; END IF; WHEN OTHERS THEN END $$; \
+             /* tenure_changes=",
+        )?;
+
+        let mut separator = "";
+        for Change { key, token, record } in self.changes {
+            write!(f, "{separator}{key}:{}:", token.get())?;
+            for byte in *record {
+                write!(f, "{byte:02x}")?;
+            }
+            separator = ",";
+        }
+        f.write_str(" */")
     }
 }

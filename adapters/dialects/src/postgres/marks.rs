@@ -216,18 +216,29 @@ impl Change {
     }
 }
 
+/// The buckets are in arrays, because `pg_stat_statements` keeps an entry for each number of calls.
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const { assert!(MAX_MARKS < 100, "a function takes at most 100 arguments") };
         f.write_str("SELECT concat(''")?;
-        for Bucket(number) in self.to_drop.iter() {
-            write!(f, ", pg_advisory_unlock_shared({CLASS}, {number})")?;
-        }
-        for Bucket(number) in self.to_take.iter() {
-            write!(f, ", pg_try_advisory_lock_shared({CLASS}, {number})")?;
-        }
+        write_calls(f, "pg_advisory_unlock_shared", &self.to_drop)?;
+        write_calls(f, "pg_try_advisory_lock_shared", &self.to_take)?;
         f.write_str(")")
     }
+}
+
+/// Writes an argument that calls `function` for each bucket, and joins the results.
+fn write_calls(f: &mut fmt::Formatter<'_>, function: &str, buckets: &Buckets) -> fmt::Result {
+    if buckets.is_empty() {
+        return Ok(());
+    }
+
+    write!(f, ", (SELECT string_agg(concat({function}({CLASS}, n)), '') FROM unnest('")?;
+    let mut separator = "{";
+    for Bucket(number) in buckets.iter() {
+        write!(f, "{separator}{number}")?;
+        separator = ",";
+    }
+    f.write_str("}'::int[]) AS n)")
 }
 
 #[cfg(test)]
@@ -257,8 +268,10 @@ mod tests {
         let change = marks.plan(buckets(&[2, 3, 1023]));
         assert_eq!(
             change.to_string(),
-            "SELECT concat('', pg_advisory_unlock_shared(1413828181, 1), \
-             pg_try_advisory_lock_shared(1413828181, 3), pg_try_advisory_lock_shared(1413828181, 1023))"
+            "SELECT concat('', (SELECT string_agg(concat(pg_advisory_unlock_shared(1413828181, n)), '') \
+             FROM unnest('{1}'::int[]) AS n), \
+             (SELECT string_agg(concat(pg_try_advisory_lock_shared(1413828181, n)), '') \
+             FROM unnest('{3,1023}'::int[]) AS n))"
         );
 
         let settled = marks.settle(&change, Some(b"tft"));

@@ -28,15 +28,16 @@ impl TableGate {
     /// Fails if the table is locked and another request is probing it, so that probes do not take up
     /// the pool. That request may no longer be polled, so its turn ends after a probe's time.
     pub(super) fn take_turn(&self, timeout: Duration) -> Result<Duration, BackendError> {
-        let longest = timeout / 2;
         let mut next_probe = locked(&self.next_probe);
-        let Some(due) = &mut *next_probe else { return Ok(FIRST_PROBE_TIMEOUT.min(longest)) };
+        let Some(due) = &mut *next_probe else {
+            return Ok(probe_wait(FIRST_PROBE_TIMEOUT, timeout));
+        };
 
         let now = Instant::now();
         if now < *due {
             return Err(table_locked());
         }
-        let wait = PROBE_TIMEOUT.min(longest);
+        let wait = probe_wait(PROBE_TIMEOUT, timeout);
         *due = now + wait;
         Ok(wait)
     }
@@ -57,6 +58,16 @@ impl TableGate {
         *next_probe = None;
         Ok(())
     }
+}
+
+/// Returns the `usual` wait, halved until it is at most half of the request's `timeout`. It is in the
+/// probe's text, of which `pg_stat_statements` keeps each one, so it must have few values.
+fn probe_wait(usual: Duration, timeout: Duration) -> Duration {
+    let mut wait = usual;
+    while wait > timeout / 2 {
+        wait /= 2;
+    }
+    wait
 }
 
 fn table_locked() -> BackendError {

@@ -46,7 +46,7 @@ export class PoolerCheck {
       const showsProxy = ends.remoteAddress !== undefined || !isSamePort;
       if (probe && showsProxy) this.#isPgpool ??= await isPgpool(probe);
       if (probe && !this.#isPgpool) {
-        this.#hasHeardWhileIdle ||= await hearsWhileIdle(probe, announced);
+        this.#hasHeardWhileIdle ||= await hearsWhileIdle(probe);
         if (this.#hasHeardWhileIdle) return;
       }
     }
@@ -77,9 +77,9 @@ async function isPgpool(probe: Probe): Promise<boolean> {
 }
 
 /** A pooler that shares backends detaches an idle client, and so cannot deliver a notification to it. */
-async function hearsWhileIdle(probe: Probe, pid: number): Promise<boolean> {
-  // Named after the backend, so that a shared one is left with at most one such channel.
-  const channel = `tenure_v1_probe_${pid}`;
+async function hearsWhileIdle(probe: Probe): Promise<boolean> {
+  // Always the same, because `pg_stat_statements` keeps an entry for each text of a `LISTEN`.
+  const channel = "tenure_v1_probe";
   const payload = `${Math.random()}`;
   let settle!: (hasHeard: boolean) => void;
   const outcome = new Promise<boolean>((resolve) => (settle = resolve));
