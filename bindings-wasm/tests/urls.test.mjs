@@ -5,7 +5,8 @@ import { test } from "node:test";
 
 import { inner } from "./inner.mjs";
 
-await inner("entries/index");
+const { azureBlob, etcd, redis, redlock } = await inner("entries/index");
+const { http } = await inner("stores/http/store");
 const { normalise } = await inner("stores/spelling");
 const { storeFromUrl } = await inner("stores/url");
 
@@ -61,5 +62,12 @@ test("an address of another store says what to do instead", () => {
     if (/^postg.*:\/\//i.test(input) && expected.startsWith("postgres:")) assert.match(message, /pg\.Pool/);
     else if (expected.includes("+sentinel")) assert.match(message, /ioredis/);
     else assert.match(message, /redis:\/\/HOST|postgres\(/);
+  }
+});
+
+test("every store explains the address that `tenure run` gives its command", () => {
+  const onThreeServers = (address) => redlock([address, "redis://b", "redis://c"]);
+  for (const open of [storeFromUrl, redis, onThreeServers, etcd, azureBlob, http]) {
+    assert.throws(() => open("withheld://"), /^TypeError: tenure does not tell its command where the store is/);
   }
 });

@@ -2,7 +2,7 @@ use alloc::{boxed::Box, string::String};
 use core::{fmt, pin::Pin, time::Duration};
 
 use tenure_core::Instant;
-use tenure_store::{Clock as _, SystemClock};
+use tenure_store::{Clock as _, StoreAddress, SystemClock};
 use tokio::{io, net::TcpStream, runtime::Handle, time};
 
 use crate::{
@@ -20,6 +20,10 @@ use crate::{
 ///
 /// [`Error::Invalid`] if the address has another form.
 pub fn redis(address: &str, options: RedisOptions) -> Result<Locks<Tokio, Redis<Tcp>>, Error> {
+    if address == StoreAddress::WITHHELD {
+        return Err(Error::invalid(StoreAddress::WHY_WITHHELD));
+    }
+
     let (host, port) = address.rsplit_once(':').unwrap_or_default();
     if host.is_empty() || host.contains(['/', '@', ' ']) || port.parse::<u16>().is_err() {
         // The error does not quote the address, because a URL may contain a password.

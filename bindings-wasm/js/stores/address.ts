@@ -9,6 +9,15 @@ const WORDS =
 /** Options whose values may contain an unescaped `@`. */
 const TAKES_AT = /^ca$|user|pass|name|cert|key|ssl|host|socket|options|client|file/i;
 
+/** Explains the address that `tenure run` gives its command. The text is that of the native libraries. */
+export function refuseWithheld(address: string): void {
+  if (!`${address}`.startsWith("withheld://")) return;
+  throw new TypeError(
+    "tenure does not tell its command where the store is, and sets TENURE_STORE to withheld://: " +
+      "name it there, in another variable or with --store",
+  );
+}
+
 /** Parses a URL. The runtime's own error would contain it. */
 export function parsed(text: string): URL {
   const url = tryParse(text);

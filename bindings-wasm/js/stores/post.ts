@@ -1,5 +1,5 @@
 import { StoreError } from "../base/errors.js";
-import { matters, parsed, unsupported } from "./address.js";
+import { matters, parsed, refuseWithheld, unsupported } from "./address.js";
 import { type ServerError, networkError, withServerError } from "./failures.js";
 import type { StoreOptions } from "./self-check.js";
 import { uncached } from "./uncached.js";
@@ -17,6 +17,7 @@ export interface HttpOptions extends StoreOptions {
  * later it would pass for a store that does not answer. The texts repeat nothing, since an address may hold a secret.
  */
 export function httpAddress(url: string, { headers }: HttpOptions, others = ""): URL {
+  refuseWithheld(url);
   if (!/^\s*https?:/i.test(url)) throw new TypeError(`the address of this store begins with https://${others}`);
   const address = parsed(url);
   if (address.username || address.password) {

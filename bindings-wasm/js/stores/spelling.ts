@@ -1,5 +1,6 @@
 // Turns an address as people have it into one URL, as adapters/store/src/address does. Both are tested against
 // adapters/store/tests/addresses.tsv. No message repeats a value.
+import { refuseWithheld } from "./address.js";
 import { azureConnectionString, stackExchangeString } from "./connection-strings.js";
 
 const MAX_LENGTH = 64 * 1024;
@@ -60,6 +61,7 @@ function withoutComment(text: string): string {
 
 /** Returns the URL with the store's own scheme. Text of no known form is returned without its wrapping. */
 export function normalise(address: string): string {
+  refuseWithheld(address);
   const text = unwrapped(address).replace(/^((redis\+|valkey\+)?unix:)(?=\/[^/])/i, "$1//");
   const [, written, location] = /^([\w+-]{1,48}):\/\/(.*)$/s.exec(text) ?? [];
   if (written === undefined || location === undefined) {

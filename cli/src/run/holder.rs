@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use tenure::{
     Access, AcquireError, Clock as _, Due, ErrorKind, Instant, Lock, LockBuilder, LossReason,
-    MultiGuard, ReadToken, Released, StoreError, SystemClock,
+    MultiGuard, ReadToken, Released, StoreAddress, StoreError, SystemClock,
 };
 use tenure_core::TimeLimit;
 use tokio::{sync::watch, time::timeout};
@@ -362,7 +362,7 @@ impl<'a> Holder<'a> {
             inheritance.marks.push(self.store_identity.mark(target, &tokens));
         }
         if !self.address.is_default() {
-            inheritance.variables.push((store::VARIABLE.to_owned(), store::WITHHELD.into()));
+            inheritance.variables.push((store::VARIABLE.to_owned(), StoreAddress::WITHHELD.into()));
         }
         Ok(inheritance)
     }

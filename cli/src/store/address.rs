@@ -16,10 +16,6 @@ use crate::{args::StoreArgs, exit::Failure, home, secrets, state};
 /// The variable that names the store. It may hold a password.
 pub(crate) const VARIABLE: &str = "TENURE_STORE";
 
-/// The value of [`VARIABLE`] that a run's command gets, unless the run uses the default store. It
-/// hides the address, and keeps a nested `tenure` from falling back to the default store.
-pub(crate) const WITHHELD: &str = "withheld://";
-
 /// The options of a URL that choose among a server's stores. None is a secret.
 const SELECTING_OPTIONS: [&str; 7] =
     ["db", "dbname", "host", "hostaddr", "options", "port", "socket"];
@@ -87,12 +83,6 @@ impl Address {
                 "the store's address is not UTF-8: percent-encode it, or use --store-file",
             )
         })?;
-        if text == WITHHELD {
-            return Err(Failure::address(
-                "tenure does not tell its command where the store is: name it there, \
-                 with --store or TENURE_STORE",
-            ));
-        }
         let clean = StoreAddress::parse(text)?;
         if clean.scheme() == "memory" {
             return Err(Failure::address(

@@ -104,6 +104,14 @@ async fn an_error_says_why_the_connect_failed() {
 }
 
 #[test]
+fn the_address_that_the_command_withholds_is_explained() {
+    let result = tenure_lite::redis("withheld://", RedisOptions::new());
+    assert!(
+        matches!(result, Err(Error::Invalid(why)) if why.contains("does not tell its command"))
+    );
+}
+
+#[test]
 fn an_invalid_address_is_not_quoted() {
     for address in ["redis://:hunter2@127.0.0.1:1", "hunter2", "hunter2:", ":1", ""] {
         let result = tenure_lite::redis(address, RedisOptions::new());

@@ -48,6 +48,16 @@ impl StoreAddress {
     /// The length of the longest address, in bytes.
     pub const MAX_LEN: usize = 64 * 1024;
 
+    /// What `tenure run` and `tenure elect` give their command in `TENURE_STORE`. It hides the
+    /// address, and keeps a nested `tenure` from falling back to the default store.
+    #[doc(hidden)]
+    pub const WITHHELD: &str = "withheld://";
+
+    /// The message that refuses [`WITHHELD`](Self::WITHHELD).
+    #[doc(hidden)]
+    pub const WHY_WITHHELD: &str = "tenure does not tell its command where the store is, and sets \
+        TENURE_STORE to withheld://: name it there, in another variable or with --store";
+
     /// Parses `text`. This opens no file and no connection.
     ///
     /// # Errors
@@ -173,6 +183,9 @@ fn within_limit(text: &str) -> Result<&str, ConnectError> {
 
 /// Converts `text` to a URL. Returns `None` for text of no known form.
 fn normalise(text: &str, expected: Option<&Scheme>) -> Result<Option<String>, ConnectError> {
+    if text.starts_with(StoreAddress::WITHHELD) {
+        return Err(ConnectError::Invalid(StoreAddress::WHY_WITHHELD.into()));
+    }
     if let Some(url) = folder::normalise(text)? {
         return Ok(Some(url));
     }
