@@ -38,7 +38,7 @@ impl Lock {
             Target::Locks(request) => request.members().iter().map(|it| it.lock()).collect(),
             Target::Candidate(election, _) => vec![election.lock()],
         };
-        let names: Vec<_> = locks.iter().map(|lock| lock.name().to_string()).collect();
+        let names: Vec<_> = locks.iter().map(|lock| lock.name().excerpt().to_string()).collect();
         let config = locks.first().map(|lock| lock.config());
         Self {
             // `Error::about` adds the outer quotes.

@@ -9,6 +9,7 @@ use crate::{
     args,
     exit::{self, Failure},
     output::{json_line, say, visible, write},
+    quoted::quoted,
     store::{self, Address},
 };
 
@@ -30,7 +31,7 @@ pub(crate) async fn main(args: args::Leader) -> Result<u8, Failure> {
         if leader.is_some() || json {
             print_leader(leader.as_ref())?;
         } else {
-            say(&format!("nobody leads {name:?}"));
+            say(&format!("nobody leads {}", quoted(name.as_ref())));
         }
         return Ok(if leader.is_some() { 0 } else { exit::NO_LEADER });
     }

@@ -21,6 +21,7 @@ mod output;
 mod period;
 mod platform;
 mod pod;
+mod quoted;
 #[cfg(test)]
 mod reference;
 mod run;

@@ -103,7 +103,8 @@ async fn lock(store: &Arc<dyn Store>, name: &LockName) -> Result<Guard, Failure>
             let holders = status::with_permits(store, name).await.unwrap_or_default();
             let held = if holders.is_empty() { "held".to_owned() } else { holders.summary() };
             let text = format!(
-                "the record was not reset, because \"{name}\" is {held}; try again when it is free"
+                "the record was not reset, because \"{}\" is {held}; try again when it is free",
+                name.excerpt()
             );
             Err(Failure::new(exit::BUSY, text))
         }

@@ -70,7 +70,7 @@ pub(crate) async fn release(args: args::WithTicket) -> Result<u8, Failure> {
     }
     let text = format!(
         "the lease on \"{}\" had already ended, so another holder may have overlapped with the work",
-        ticket.name()
+        ticket.name().excerpt()
     );
     Err(Failure::new(exit::LOST, text))
 }

@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tenure_core::{Nonce, Token};
 use tenure_dialects::etcd::{self as dialect, DialectError, LeaseId, Operation, admin};
 use tenure_store::{
-    Admin, AdminFuture, BreakOutcome, ErrorKind, Grant, HolderInfo, Inspection, LockName,
+    Admin, AdminFuture, BreakOutcome, ErrorKind, Excerpt, Grant, HolderInfo, Inspection, LockName,
     LockStatus, Page, StoreError,
 };
 
@@ -98,7 +98,7 @@ impl Shared {
             status.warnings.push(format!(
                 "the key \"{}\" has a value that Tenure did not write, and is another client's \
                  election or application data: if it is data, give the lock another name",
-                found.key.escape_ascii()
+                Excerpt::of(&found.key)
             ));
         }
 
@@ -251,7 +251,7 @@ fn warning(found: &dialect::KeyValue<'_>) -> String {
     format!(
         "the key \"{}\" {oddity}; it blocks the lock, and may be application data: if so, give the \
          lock another name",
-        found.key.escape_ascii()
+        Excerpt::of(&found.key)
     )
 }
 

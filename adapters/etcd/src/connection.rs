@@ -18,7 +18,7 @@ use hyper_util::rt::TokioIo;
 use prost::Message;
 use tenure_core::Failure;
 use tenure_dialects::etcd::{Bytes, LeaseId, Operation};
-use tenure_store::{ErrorKind, Secret, StoreError, Unanswered};
+use tenure_store::{ErrorKind, Excerpt, Secret, StoreError, Unanswered};
 use tenure_support::tcp;
 use tokio::{
     sync::{Mutex, oneshot},
@@ -244,7 +244,7 @@ impl Connection {
             Ok(_) => Err(StoreError::refused_for_now(format!(
                 "{}: etcd cancelled the watch; check that this user may read the key \"{}\"",
                 self.member,
-                wire::bytes(key).escape_ascii()
+                Excerpt::of(&wire::bytes(key))
             ))),
             Err(error) => Err(self.store_error(error)),
         }

@@ -4,6 +4,7 @@
 use tenure_dialects::etcd::{
     Answer, Bytes, Compare, KeyValue, Operation, Property, Range, Relation, Status, Txn, TxnOp,
 };
+use tenure_store::Excerpt;
 
 use crate::{
     error::ServerError,
@@ -147,9 +148,9 @@ pub(crate) fn range(range: &Range<'_>) -> proto::RangeRequest {
 
 /// Describes the keys that `operation` reads or writes, for a message.
 pub(crate) fn keys(operation: &Operation<'_>) -> Vec<String> {
-    let key = |key: &Bytes<'_>| format!("the key \"{}\"", bytes(key).escape_ascii());
+    let key = |key: &Bytes<'_>| format!("the key \"{}\"", Excerpt::of(&bytes(key)));
     let range = |range: &Range<'_>| match range.end {
-        Some(_) => format!("the keys from \"{}\"", bytes(&range.key).escape_ascii()),
+        Some(_) => format!("the keys from \"{}\"", Excerpt::of(&bytes(&range.key))),
         None => key(&range.key),
     };
     let mut keys = match operation {

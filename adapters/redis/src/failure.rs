@@ -5,7 +5,7 @@ use std::time::Duration;
 use redis::{Arg, Cmd, RedisError, ServerError, Value};
 use tenure_core::Failure;
 use tenure_dialects::redis::{DialectError, ErrorReply};
-use tenure_store::{ConnectError, ErrorKind, StoreError};
+use tenure_store::{ConnectError, ErrorKind, Excerpt, StoreError};
 use tenure_support::server_text;
 
 use crate::address::Address;
@@ -73,13 +73,14 @@ pub(crate) fn wrong_type(address: &Address, command: &Cmd, reply: &Value) -> Opt
     let line = error_in(reply).filter(|line| line.starts_with("WRONGTYPE"))?;
     // The first key follows the command's name, the script and the number of keys.
     let Some(Arg::Simple(key)) = command.args_iter().nth(3) else { return None };
-    let key = key.escape_ascii().to_string();
+    let is_fence = key.escape_ascii().to_string().contains("__tenure:1:fence:");
+    let key = Excerpt::of(key);
     let advice = format!(
         "the key \"{key}\" holds a value of another type, and may be application data: give the lock \
          another name"
     );
     // A fence's script may fail on the caller's own key.
-    (!key.contains("__tenure:1:fence:")).then(|| server_error_with(address, &line, Some(&advice)))
+    (!is_fence).then(|| server_error_with(address, &line, Some(&advice)))
 }
 
 /// Lists the keys of the script `command`, if `reply` refuses one. The server may not say which.
@@ -95,7 +96,7 @@ pub(crate) fn refused_keys(command: &Cmd, reply: &Value) -> Option<Box<str>> {
         Arg::Cursor | _ => b"",
     });
     let count = str::from_utf8(words.next()?).ok()?.parse().ok()?;
-    let keys: Vec<_> = words.take(count).map(|key| format!("\"{}\"", key.escape_ascii())).collect();
+    let keys: Vec<_> = words.take(count).map(|key| format!("\"{}\"", Excerpt::of(key))).collect();
     (!keys.is_empty()).then(|| keys.join(", ").into())
 }
 

@@ -11,7 +11,7 @@ use tenure_dialects::redis::{
     Answer, Arg, Ask,
     admin::{self, Status},
 };
-use tenure_store::{Grant, HolderInfo, Inspection, LockName, LockStatus, StoreError};
+use tenure_store::{Excerpt, Grant, HolderInfo, Inspection, LockName, LockStatus, StoreError};
 use tenure_support::{locked, timeouts};
 use tokio::{spawn, task::AbortHandle, time::sleep};
 
@@ -128,10 +128,7 @@ fn warning(key: &[u8], grant: &Grant) -> String {
         None => "never expires, and may be application data",
         Some(_) => "was not written by Tenure, and is another client's lock or application data",
     };
-    format!(
-        "the key \"{}\" {oddity}: if it is data, give the lock another name",
-        key.escape_ascii()
-    )
+    format!("the key \"{}\" {oddity}: if it is data, give the lock another name", Excerpt::of(key))
 }
 
 impl Drop for Refreshing {

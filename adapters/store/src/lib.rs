@@ -10,6 +10,7 @@ mod credential_file;
 mod default_records;
 mod error;
 mod error_kind;
+mod excerpt;
 mod fences;
 mod file_text;
 mod forward;
@@ -44,6 +45,8 @@ pub use credential_file::{CredentialFile, expand_home};
 pub use default_records::{DefaultRecords, HolderRecord, RecordedGrant};
 pub use error::{ConnectError, StoreError};
 pub use error_kind::ErrorKind;
+#[doc(hidden)]
+pub use excerpt::Excerpt;
 pub use fences::{Admitting, FenceError, Fences, Holder, period_fence, until_committed};
 #[doc(hidden)]
 pub use file_text::FileText;

@@ -1,5 +1,7 @@
 use std::{error::Error, fmt, sync::Arc};
 
+use crate::Excerpt;
+
 /// The name of a lock: any non-empty sequence of bytes.
 ///
 /// Each store decides how to map a name to a key, a row or a file.
@@ -21,6 +23,13 @@ impl LockName {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
+    }
+
+    /// Returns the name as messages quote it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn excerpt(&self) -> Excerpt<'_> {
+        Excerpt::of(&self.0)
     }
 }
 

@@ -92,7 +92,7 @@ impl fmt::Display for LockError {
             }
             Self::NoMembers => f.write_str("a multi-lock needs at least one lock"),
             Self::DuplicateName(name) => {
-                write!(f, "the lock \"{name}\" is named twice: name each lock once")
+                write!(f, "the lock \"{}\" is named twice: name each lock once", name.excerpt())
             }
         }
     }

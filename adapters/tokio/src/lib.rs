@@ -105,7 +105,7 @@ pub use tenure_sqlite as sqlite;
 #[cfg(feature = "sqlserver")]
 pub use tenure_sqlserver as sqlserver;
 #[doc(hidden)]
-pub use tenure_store::{AtAfterSlash, Host, TlsFiles, UrlOptions};
+pub use tenure_store::{AtAfterSlash, Excerpt, Host, TlsFiles, UrlOptions};
 pub use tenure_store::{
     Clock, ConnectError, EmptyName, ErrorKind, Failover, Fairness, FenceError, Fences, Fencing,
     Finding, Grant, Guarantees, Holder, HolderInfo, Inspection, LockName, LockStatus, Requirements,

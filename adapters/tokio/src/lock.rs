@@ -477,6 +477,7 @@ impl LockBuilder {
         {
             config = config.grace(longest);
             if let Some(grace) = self.grace {
+                let name = name.excerpt();
                 tracing::warn!(
                     "the grace period of \"{name}\" is shortened from {grace:?} to {longest:?}, because \
                      the server keeps the session lock of an unreachable holder no longer: use the \

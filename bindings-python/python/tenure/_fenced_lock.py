@@ -19,6 +19,7 @@ from ._holds import Holds
 from ._lease import BaseLease
 from ._nesting import forget
 from ._process import log
+from ._quoting import quoted
 
 
 class _Lock(Protocol):
@@ -143,7 +144,7 @@ class FencedLockBlock(BlockManager):
         if error is not None:
             lease._report_loss(error)
             if failure is not None:
-                log(logging.WARNING, f"lock {lease.name!r}: {failure}", {"lock": lease.name})
+                log(logging.WARNING, f"lock {quoted(lease.name)}: {failure}", {"lock": lease.name})
         elif lease._loss is not None:
             _, message = lease._loss
             warn_after_commit(lease.name, message)

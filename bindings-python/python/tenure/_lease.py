@@ -21,6 +21,7 @@ from ._frames import Place, can_await_while_closing, current_task, iterated_gene
 from ._keeping import Use
 from ._nesting import Claim, forget, note_block
 from ._process import completing, expect_callback, flush_events, log, report_failure
+from ._quoting import quoted
 from ._threads import start_thread
 from ._ticket import Ticket
 from ._time import utc
@@ -290,8 +291,8 @@ class BaseLease(BlockManager):
         self.check()
         if self._use is not None and self._use.is_kept:
             raise Unsupported(
-                f"lock {self.name!r}: this transaction keeps the lease for an earlier block, so it "
-                "cannot be detached: acquire and detach it after the commit, as in on_commit"
+                f"lock {quoted(self.name)}: this transaction keeps the lease for an earlier block, "
+                "so it cannot be detached: acquire and detach it after the commit, as in on_commit"
             )
 
         try:
@@ -366,7 +367,7 @@ class BaseLease(BlockManager):
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
         reason, message = loss
-        error = lease_lost(reason, f"lock {self.name!r}: {message}")
+        error = lease_lost(reason, f"lock {quoted(self.name)}: {message}")
         if self._fenced is not None:
             self._fenced.tally.annotate(error)
         return error
@@ -484,7 +485,7 @@ class JobLease(BaseLease):
 
     def _warn_unrecorded(self, cause: str) -> None:
         message = f"the period was not recorded, so the job may run again: {cause}"
-        log(logging.WARNING, f"lock {self.name!r}: {message}", {"lock": self.name})
+        log(logging.WARNING, f"lock {quoted(self.name)}: {message}", {"lock": self.name})
 
 
 class Lease(JobLease):
@@ -514,7 +515,7 @@ class ReadLease(BaseLease):
         return self._native.tokens[0][1]
 
     def _claims(self) -> list[tuple[bytes, int]]:
-        raise TypeError(f"lock {self.name!r}: {_native.FencedCall.READER}")
+        raise TypeError(f"lock {quoted(self.name)}: {_native.FencedCall.READER}")
 
 
 class Permit(BaseLease):

@@ -28,6 +28,7 @@ from ._naming import Naming
 from ._nesting import Claim, refuse_deadlock
 from ._period import Schedule
 from ._process import prepare, request, request_async
+from ._quoting import quoted
 from ._reports import lock_status
 from ._waiting import run, run_async
 
@@ -214,11 +215,11 @@ class Lock(BlockManager, Generic[L]):
         """
         if self._target.schedule is not None:
             raise InvalidArgument(
-                f"lock {self.name!r}: a period's record could fail after the commit, so its lock "
-                "has no `fenced`: use `with lock as lease, lease.fenced(...)`"
+                f"lock {quoted(self.name)}: a period's record could fail after the commit, so its "
+                "lock has no `fenced`: use `with lock as lease, lease.fenced(...)`"
             )
         if issubclass(self._kind, ReadLease):
-            raise TypeError(f"lock {self.name!r}: {_native.FencedCall.READER}")
+            raise TypeError(f"lock {quoted(self.name)}: {_native.FencedCall.READER}")
         return FencedLockBlock(self, Transaction(database, isolation_level, timeout, idle_timeout))
 
     if TYPE_CHECKING:

@@ -147,13 +147,22 @@ export function isPermanent(error: unknown): error is StoreError {
   return error instanceof StoreError && error.failure?.kind === "refused" && error.failure.permanent;
 }
 
+/** How many characters of a name a message quotes. */
+const MAX_QUOTED = 200;
+
+/** Returns a lock's name for a message, or the start of a long one. @internal */
+export function printable(lock: string): string {
+  const text = sanitised(lock);
+  return text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED).replace(/\p{Cs}$/u, "")}...` : text;
+}
+
 /**
- * Returns a lock's name for a message. A store's URL may have been passed as a name by mistake, so anything that could
+ * Returns all of a text for a message. A store's URL may have been passed as a name by mistake, so anything that could
  * be a credential is left out. Characters that control a terminal, or break or reorder a line, are escaped.
  * @internal
  */
-export function printable(lock: string): string {
-  const hidden = `${lock}`
+export function sanitised(text: string): string {
+  const hidden = `${text}`
     .replace(/:\/\/.*@/s, "://***@")
     .replace(/(:\/\/[^?#]*[?#]).+/s, "$1***")
     .replace(/\b(password|passwd|pwd|secret|sig|\w*(?:account|access)key)\s*=.+/is, "$1=***");
@@ -165,7 +174,7 @@ export function printable(lock: string): string {
 
 /** Loggers print an error's enumerable properties. */
 function hideSecretName(error: Error & { lock: string }): void {
-  if (printable(error.lock) !== error.lock) Object.defineProperty(error, "lock", { enumerable: false });
+  if (sanitised(error.lock) !== error.lock) Object.defineProperty(error, "lock", { enumerable: false });
 }
 
 /**

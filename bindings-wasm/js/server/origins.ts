@@ -1,5 +1,5 @@
 // Decides which origins are served, and answers CORS for those that the application lists.
-import { printable } from "../base/errors.js";
+import { sanitised } from "../base/errors.js";
 import { Rejection } from "./rejection.js";
 
 /** Returns the option `origins`, or throws a `TypeError`. Each must be spelt as a browser sends it. */
@@ -90,5 +90,5 @@ function differenceOf({ headers, url }: Request, origin: string | null): { rule:
 }
 
 function quoted(value: string | null): string {
-  return value === null ? "none" : JSON.stringify(printable(value.slice(0, 300)));
+  return value === null ? "none" : JSON.stringify(sanitised(value.slice(0, 300)));
 }

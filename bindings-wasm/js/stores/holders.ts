@@ -2,7 +2,7 @@
 import { whenAborted } from "../base/abort.js";
 import { clock } from "../runtime/clock.js";
 import { DIRECT_TIMEOUT, askDirectly } from "./direct-request.js";
-import { printable } from "../base/errors.js";
+import { sanitised } from "../base/errors.js";
 import { decodeRecord, encodeRecord, hostName } from "../base/holder-text.js";
 import type { Grant, HolderRecord, Holders, RenewedLease, Store } from "../base/store.js";
 import type { Instant, Micros } from "../base/vocabulary.js";
@@ -134,6 +134,6 @@ function describe(holders: string[][]): string | undefined {
   if (!since) return undefined;
 
   const who = pid === undefined ? "a ticket issued" : `pid ${pid}`;
-  const labelled = label === undefined ? "" : `, label "${printable(label)}"`;
-  return `${who} on ${printable(host!)}${labelled} (token ${token}) since ${since.toISOString()}`;
+  const labelled = label === undefined ? "" : `, label "${sanitised(label)}"`;
+  return `${who} on ${sanitised(host!)}${labelled} (token ${token}) since ${since.toISOString()}`;
 }

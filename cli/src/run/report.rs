@@ -21,6 +21,7 @@ use crate::{
     exit::Failure,
     holders::Holders,
     output::{json_line, say, write_error},
+    quoted::quoted,
     store::{self, Address, warnings},
     timestamp, verbose,
 };
@@ -51,7 +52,8 @@ struct Progress {
 
 impl Report {
     pub(super) fn new(name: OsString, also: &[&OsStr], json: bool, quiet: bool) -> Self {
-        let any_lock = also.iter().fold(format!("{name:?}"), |all, it| format!("{all} or {it:?}"));
+        let any_lock =
+            also.iter().fold(quoted(&name), |all, it| format!("{all} or {}", quoted(it)));
         let progress =
             Progress { store: None, waiting_since: now(), granted_at: None, lost: false };
         let report = Self { name, any_lock, json, quiet, progress: Arc::new(Mutex::new(progress)) };
@@ -90,42 +92,41 @@ impl Report {
         let mut fields = holder_fields(lock, holders);
         fields["kind"] = ErrorKind::Busy.as_str().into();
         self.notice("busy", fields, || {
+            let lock = quoted(lock);
             if let Some(writer) = holders.writer() {
-                format!(
-                    "{lock:?} has a writer waiting for it{writer}, and is {}",
-                    holders.summary()
-                )
+                format!("{lock} has a writer waiting for it{writer}, and is {}", holders.summary())
             } else if holders.is_empty() {
                 // It has become free since it was refused, or the store did not say.
-                format!("{lock:?} is held by another client")
+                format!("{lock} is held by another client")
             } else if behind_writer && holders.warnings.is_empty() {
-                format!("{lock:?} has a writer waiting for it, and is {}", holders.summary())
+                format!("{lock} has a writer waiting for it, and is {}", holders.summary())
             } else {
-                format!("{lock:?} is {}", holders.summary())
+                format!("{lock} is {}", holders.summary())
             }
         });
     }
 
     /// Reports that the caller's own process tree holds the lock, or may hold it.
     pub(super) fn obstacle(&self, lock: &OsStr, holders: &Holders, obstacle: Obstacle) {
+        let name = quoted(lock);
         let text = match obstacle {
             Obstacle::EnclosingRun(pid) => format!(
-                "{lock:?} is held by the tenure that started this one (pid {pid}), which keeps it \
+                "{name} is held by the tenure that started this one (pid {pid}), which keeps it \
                  until this process ends, so the wait would never end: locks are not re-entrant; \
                  remove the inner lock, or give it another name"
             ),
             Obstacle::WaitingWriter(pid) => format!(
-                "{lock:?} has a writer waiting for the tenure that started this one (pid {pid}), which \
+                "{name} has a writer waiting for the tenure that started this one (pid {pid}), which \
                  keeps the lock until this process ends, so the wait might never end: the lock is \
                  already held for reading, so remove the inner lock"
             ),
             Obstacle::Descriptor(descriptor) => format!(
-                "{lock:?} is held through descriptor {descriptor}, which this process inherited from \
+                "{name} is held through descriptor {descriptor}, which this process inherited from \
                  its parent, so the wait would never end: remove either flock or tenure"
             ),
             Obstacle::Possible(pid) => {
                 return self.advice(&format!(
-                    "warning: the tenure that started this one (pid {pid}) holds {lock:?} too: if its \
+                    "warning: the tenure that started this one (pid {pid}) holds {name} too: if its \
                      command waits for this process, the wait may never end"
                 ));
             }
@@ -208,21 +209,21 @@ impl Report {
     /// Reports a skipped run. `mismatch` explains why the scheduler may have meant a new run.
     pub(super) fn skipped(&self, skip: &Skip, due: &Due, mismatch: Option<String>) {
         let [until, start, end] = [skip.until, due.start(), due.end()].map(timestamp::in_seconds);
-        let name = &self.name;
+        let name = quoted(&self.name);
         let unexpected = skip.unexpected || mismatch.is_some();
         let mut fields = json!({ "until": until, "unexpected": unexpected });
         if !unexpected {
             return self.notice("skipped", fields, || {
-                format!("{name:?} has already run, and is not due again before {until}: skipped")
+                format!("{name} has already run, and is not due again before {until}: skipped")
             });
         }
         let text = match mismatch {
             Some(mismatch) if !skip.unexpected => format!(
-                "warning: {name:?} is skipped, because it has run in the period from {start} to \
+                "warning: {name} is skipped, because it has run in the period from {start} to \
                  {end}, but this start may be for a new firing: {mismatch}"
             ),
             _ => format!(
-                "warning: {name:?} is skipped, but may not have run for the period from {start} to \
+                "warning: {name} is skipped, but may not have run for the period from {start} to \
                  {end}: it is recorded as done until {until}, so a later period has begun, the \
                  schedule or the record was changed, or a clock is wrong; {REPAIR}"
             ),
@@ -388,7 +389,7 @@ impl Report {
             let remedy = file.map_or_else(String::new, |file| {
                 format!("; if it was replaced on purpose, remove {}", file.display())
             });
-            format!("warning: {lock:?}: {tokens}{remedy}")
+            format!("warning: {}: {tokens}{remedy}", quoted(lock))
         });
     }
 
@@ -459,12 +460,13 @@ impl Report {
 
 /// Returns `waiting for NAME: held by …`.
 pub(super) fn waiting_line(lock: &OsStr, holders: &Holders) -> String {
+    let lock = quoted(lock);
     if let Some(writer) = holders.writer() {
-        format!("waiting for {lock:?}: {}; a writer is waiting{writer}", holders.summary())
+        format!("waiting for {lock}: {}; a writer is waiting{writer}", holders.summary())
     } else if holders.is_empty() {
-        format!("waiting for {lock:?}")
+        format!("waiting for {lock}")
     } else {
-        format!("waiting for {lock:?}: {}", holders.summary())
+        format!("waiting for {lock}: {}", holders.summary())
     }
 }
 

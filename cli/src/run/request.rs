@@ -4,7 +4,7 @@ use std::{ffi::OsString, time::Duration};
 
 use tenure::Access;
 
-use crate::{args, exit::Failure, secrets, variables};
+use crate::{args, exit::Failure, quoted::quoted, secrets, variables};
 
 /// The most bytes that Linux passes in one environment variable, with its name.
 const MAX_VARIABLE: usize = 128 * 1024;
@@ -70,7 +70,8 @@ impl Request {
             }
             if self.locks.iter().take(index).any(|(earlier, _)| earlier == name) {
                 return Err(Failure::usage(format_args!(
-                    "{name:?} is named twice, so the run would wait for itself: remove one --also"
+                    "{} is named twice, so the run would wait for itself: remove one --also",
+                    quoted(name)
                 )));
             }
         }

@@ -134,7 +134,7 @@ impl Schedule {
             return Err(Failure::unavailable(format_args!(
                 "\"{}\" was not started, because it is recorded as done until {}, but this start \
                  may be for a new firing: {mismatch}",
-                skip.name,
+                skip.name.excerpt(),
                 timestamp::in_seconds(skip.until)
             )));
         }
@@ -207,6 +207,7 @@ fn warn_about_due(due: SystemTime, now: SystemTime, length: Duration, report: &R
 }
 
 fn record_ahead(name: &LockName, ahead: Duration) -> Failure {
+    let name = name.excerpt();
     Failure::unavailable(format_args!(
         "\"{name}\" is recorded as done for the next {}, which is more than two periods: a machine's \
          clock is wrong, a --due was in the future, or the period was shortened; {REPAIR}",

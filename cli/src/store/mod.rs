@@ -8,8 +8,8 @@ use std::{ffi::OsStr, os::unix::ffi::OsStrExt as _};
 use nix::unistd::gethostname;
 use tenure::{LockName, StoreError, Token};
 
-pub(crate) use self::address::{Address, VARIABLE, WITHHELD};
-use crate::{exit::Failure, secrets};
+pub(crate) use self::address::{Address, VARIABLE};
+use crate::{exit::Failure, quoted::quoted, secrets};
 
 pub(crate) fn lock_name(name: &OsStr) -> Result<LockName, Failure> {
     secrets::check_name(name)?;
@@ -20,14 +20,15 @@ pub(crate) fn lock_name(name: &OsStr) -> Result<LockName, Failure> {
 pub(crate) fn name_warning(name: &OsStr) -> Option<String> {
     let text = name.to_string_lossy();
     let is_path = ["/", "./", "../", "~/"].iter().any(|start| text.starts_with(start));
+    let name = quoted(name);
     if text.contains(char::is_control) {
         Some(format!(
-            "warning: {name:?} contains a control character, so it is a different lock from the same \
+            "warning: {name} contains a control character, so it is a different lock from the same \
              name without it"
         ))
     } else if is_path || text.ends_with(".lock") {
         Some(format!(
-            "warning: {name:?} is only a name, not a path: no such file is locked, so flock(1) and \
+            "warning: {name} is only a name, not a path: no such file is locked, so flock(1) and \
              other spellings of the path are not excluded"
         ))
     } else {

@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use tenure_core::{Leader, Waiting};
 use tenure_dialects::record::{Document, Id, Operation, Record, Version, leader::Value};
-use tenure_store::{LockName, Profile, StoreError};
+use tenure_store::{Excerpt, LockName, Profile, StoreError};
 
 use crate::timeouts;
 
@@ -127,6 +127,9 @@ impl fmt::Display for Key<'_> {
             Self::Holder(name) => ("the holder's description of", name),
             Self::Probe => return f.write_str("the self-check"),
         };
+        if name.len() > Excerpt::MAX_LEN {
+            return write!(f, "{role} \"{}\"", Excerpt::of(name));
+        }
         write!(f, "{role} {:?}", String::from_utf8_lossy(name))
     }
 }

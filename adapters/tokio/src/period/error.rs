@@ -108,8 +108,9 @@ impl fmt::Display for TurnError {
             Self::Store(error) => write!(f, "cannot record the period: {error}"),
             Self::RecordAhead { name, ahead } => write!(
                 f,
-                "the job \"{name}\" is recorded as done for the next {}, which is more than two \
+                "the job \"{}\" is recorded as done for the next {}, which is more than two \
                  periods: a machine's clock is wrong, or the period was shortened; {REPAIR}",
+                name.excerpt(),
                 rounded(*ahead)
             ),
             Self::Lost(error) => error.fmt(f),

@@ -22,6 +22,7 @@ pub struct Skip {
 impl fmt::Display for Skip {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, until, end, unexpected } = self;
+        let name = name.excerpt();
         if !unexpected {
             return write!(f, "the job \"{name}\" has already run in this period");
         }

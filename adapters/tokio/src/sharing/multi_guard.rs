@@ -69,7 +69,7 @@ impl MultiGuard {
     #[track_caller]
     pub fn token(&self, member: impl Named) -> Token {
         let Some(token) = self.get(&member).and_then(Holding::token) else {
-            let name = member.name_bytes().escape_ascii();
+            let name = tenure_store::Excerpt::of(member.name_bytes());
             panic!(
                 "this guard has no token for writes to \"{name}\": it is a reader, or no member"
             );

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from .. import _native
 from .._errors import CommitUnknown
 from .._process import log
+from .._quoting import quoted
 
 
 class Commit:
@@ -76,7 +77,7 @@ class Commit:
 
             error = last_error if self._error is None else self._error
             if self.is_unknown and isinstance(error, Exception):
-                message = f"lock {self._name!r}: {_native.FencedCall.COMMIT_UNKNOWN}"
+                message = f"lock {quoted(self._name)}: {_native.FencedCall.COMMIT_UNKNOWN}"
                 raise CommitUnknown(message) from error
             if error is last_error:
                 raise
@@ -89,5 +90,5 @@ class Commit:
 
 def warn_after_commit(name: str, problem: str) -> None:
     """Log what must not be raised, because the caller would take it for a failed transaction."""
-    message = f"lock {name!r}: the fenced transaction has committed, but {problem}"
+    message = f"lock {quoted(name)}: the fenced transaction has committed, but {problem}"
     log(logging.WARNING, message, {"lock": name})

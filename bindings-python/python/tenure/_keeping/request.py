@@ -5,6 +5,7 @@ from __future__ import annotations
 from .. import _native
 from .._arguments import decode
 from .._errors import Busy, Overloaded, already_done, busy
+from .._quoting import quoted
 from .kept import Kept, KeptLease, Wanted
 from .transaction import Transaction
 
@@ -73,9 +74,9 @@ class Request:
         kept = set().union(*(each.session_names for each in self._transactions))
         if len(kept) + len(set(self._wanted.claim.names)) > MAX_SESSION_NAMES:
             raise Overloaded(
-                f"lock {self._wanted.name!r}: a transaction keeps its locks until it ends, and can "
-                f"keep at most {MAX_SESSION_NAMES} session locks: commit in smaller batches, use "
-                "one lock for the whole batch, or use a store whose leases have a TTL"
+                f"lock {quoted(self._wanted.name)}: a transaction keeps its locks until it ends, "
+                f"and can keep at most {MAX_SESSION_NAMES} session locks: commit in smaller "
+                "batches, use one lock for the whole batch, or use a store whose leases have a TTL"
             )
 
     def _reuse(self) -> _native.Lease:
@@ -123,7 +124,7 @@ class Request:
 
         names = sorted({name for each in self._transactions for _, name in each.by_name.copy()})
         if names:
-            listed = ", ".join(repr(decode(name)) for name in names[:_MAX_NAMES_IN_MESSAGE])
+            listed = ", ".join(quoted(decode(name)) for name in names[:_MAX_NAMES_IN_MESSAGE])
             if len(names) > _MAX_NAMES_IN_MESSAGE:
                 listed += f" and {len(names) - _MAX_NAMES_IN_MESSAGE} more"
             explanations.append(
@@ -134,5 +135,7 @@ class Request:
 
 
 def _blocked(name: bytes, detail: str) -> Busy:
-    message = f"lock {decode(name)!r}: this transaction keeps the lock until it ends, {detail}"
+    message = (
+        f"lock {quoted(decode(name))}: this transaction keeps the lock until it ends, {detail}"
+    )
     return busy(message, name, None)

@@ -9,6 +9,7 @@ from .._connection import Connection
 from .._errors import LeaseLost, TenureError, lease_lost
 from .._nesting import Claim
 from .._process import request
+from .._quoting import quoted
 from . import caller
 from .kept import Completion, Kept, Wanted
 
@@ -54,7 +55,9 @@ class _KeptTicket(Kept):
     def loss(self) -> LeaseLost | None:
         if time.monotonic() < self._deadline:
             return None
-        return lease_lost("expired", f"lock {self.wanted.name!r}: the detached lease has expired")
+        return lease_lost(
+            "expired", f"lock {quoted(self.wanted.name)}: the detached lease has expired"
+        )
 
     def _begin_release(self) -> Completion:
         def complete() -> str | None:

@@ -13,6 +13,7 @@ from weakref import WeakValueDictionary
 from .._connection import Identity
 from .._errors import LeaseLost
 from .._process import flush_events, log
+from .._quoting import quoted
 from .kept import Completion, Kept, KeptLease
 
 # Returns a number that orders statements, savepoints, and the starts and ends of leases.
@@ -117,7 +118,7 @@ class Transaction:
             # An exception would make the caller repeat a transaction that has committed.
             if problem is not None and has_committed:
                 name = lease.wanted.name
-                message = f"lock {name!r}: the transaction has committed, but {problem}"
+                message = f"lock {quoted(name)}: the transaction has committed, but {problem}"
                 log(logging.WARNING, message, {"lock": name})
         if releases:
             flush_events(0)
