@@ -2,6 +2,7 @@ package databases
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"tenure"
@@ -46,6 +47,20 @@ func TestATicketHasAllThatItTakes(t *testing.T) {
 			return nil
 		})))
 		f.is(f.holder(1).Fenced(f.ctx, f.forbidden()), tenure.ErrStaleToken)
+	})
+}
+
+func TestAnOverlongNameIsRefusedOnAServer(t *testing.T) {
+	each(t, func(f *fixture) {
+		name := strings.Repeat("n", 4097)
+		if f.server == sqlite {
+			f.ok(tenure.Fenced(f.ctx, name, 1, f.deposit()))
+			return
+		}
+
+		err := tenure.Fenced(f.ctx, name, 1, f.forbidden())
+		f.is(err, tenure.ErrInvalidArgument, "at most 4096 bytes")
+		f.require(len(err.Error()) < 500, "the error quotes the whole name")
 	})
 }
 

@@ -8,6 +8,7 @@ use pyo3::{
     pybacked::{PyBackedBytes, PyBackedStr},
     types::PyInt,
 };
+use self_cell::self_cell;
 use tenure::{FenceError, LockName, Token};
 use tenure_dialects::fenced::{
     self as dialect, Answer, Attempt, Call, Claim, Commits, Error, Isolation, Progress, Server,
@@ -109,12 +110,23 @@ pub(crate) struct FencedCall {
 /// What a [`Call`] borrows.
 struct Settings {
     server: Server,
-    // Each resource's name, and the token to check for it.
-    tokens: Vec<(PyBackedBytes, Token)>,
+    claims: Claims,
     isolation: Option<Isolation>,
     idle_timeout: Option<Duration>,
     is_in_test_transaction: bool,
 }
+
+type ClaimList<'a> = Vec<Claim<'a>>;
+
+self_cell!(
+    /// Each resource's name and the token to check for it. Every statement needs the whole list, so
+    /// it is built once.
+    struct Claims {
+        owner: Vec<(PyBackedBytes, Token)>,
+        #[covariant]
+        dependent: ClaimList,
+    }
+);
 
 #[pymethods]
 impl FencedCall {
@@ -171,9 +183,13 @@ impl FencedCall {
     ) -> PyResult<Self> {
         let to_token = |(name, number)| Some((name, Token::new(number)?));
         let tokens = tokens.into_iter().map(to_token).collect::<Option<_>>();
+        let tokens = tokens.ok_or_else(|| PyValueError::new_err("a token is out of range"))?;
+        let claims = Claims::new(tokens, |tokens| {
+            tokens.iter().map(|(name, token)| Claim { name, token: *token }).collect()
+        });
         let settings = Settings {
             server: to_server(server)?,
-            tokens: tokens.ok_or_else(|| PyValueError::new_err("a token is out of range"))?,
+            claims,
             isolation: isolation.map(to_isolation).transpose()?,
             idle_timeout: idle_timeout.map(duration),
             is_in_test_transaction,
@@ -185,8 +201,7 @@ impl FencedCall {
 
     /// Returns the first step of the next transaction.
     fn start(&mut self, place: &FencedPlace) -> RawStep {
-        let claims = self.settings.claims();
-        let call = self.settings.call(&claims);
+        let call = self.settings.call();
         self.progress.newest_token = place.0.newest_token();
         let (attempt, step) = Attempt::start(&call, self.progress, place.0.remaining());
         self.attempt = Some(attempt);
@@ -218,21 +233,16 @@ impl FencedCall {
     ) -> PyResult<RawStep> {
         let attempt = self.attempt.as_mut();
         let attempt = attempt.ok_or_else(|| PyRuntimeError::new_err("no attempt has started"))?;
-        let claims = self.settings.claims();
-        let step = next(attempt, &self.settings.call(&claims));
+        let step = next(attempt, &self.settings.call());
         Ok(to_raw(step, &mut self.progress))
     }
 }
 
 impl Settings {
-    fn claims(&self) -> Vec<Claim<'_>> {
-        self.tokens.iter().map(|(name, token)| Claim { name, token: *token }).collect()
-    }
-
-    const fn call<'a>(&self, claims: &'a [Claim<'a>]) -> Call<'a> {
+    fn call(&self) -> Call<'_> {
         Call {
             dialect: self.server.dialect(),
-            claims,
+            claims: self.claims.borrow_dependent(),
             isolation: self.isolation,
             idle_timeout: self.idle_timeout,
             enclosing: &[],
@@ -268,6 +278,7 @@ fn failure(error: Error) -> RawStep {
     let kind = match error {
         Error::Stale { .. } => "stale",
         Error::Blocked { .. } => "timeout",
+        Error::NameTooLong { .. } => "invalid_argument",
         Error::NotInitialised => "not_initialised",
         Error::Permission => "permission",
         Error::Client => "client",

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import logging
 import threading
+from types import SimpleNamespace
 
 import django.db
 import psycopg
@@ -90,6 +91,11 @@ def case(clients=tuple(CLIENTS)):
         return pytest.mark.parametrize("client", clients, indirect=True)(test)
 
     return decorate
+
+
+def received(name, token):
+    """Return a stand-in for a lease, for the helpers that take one."""
+    return SimpleNamespace(name=name, fenced=functools.partial(tenure.fenced, name, token))
 
 
 async def deposit(client, lease, **options):

@@ -1,23 +1,16 @@
 """`tenure.fenced`, which takes a name and a token instead of a lease."""
 
-import functools
 import gc
 import os
 import warnings
-from types import SimpleNamespace
 
 import psycopg
 import pytest
 from sqlalchemy import event
 
 import tenure
-from fenced_cases import BOTH_KINDS, SHORT, Paused, case, deposit, refusal
+from fenced_cases import BOTH_KINDS, SHORT, Paused, case, deposit, received, refusal
 from tenure._fenced import holder as holders
-
-
-def received(name, token):
-    """Return a stand-in for a lease, for the helpers that take one."""
-    return SimpleNamespace(name=name, fenced=functools.partial(tenure.fenced, name, token))
 
 
 @case()

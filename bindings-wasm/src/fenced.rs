@@ -189,7 +189,8 @@ fn failure(error: Error) -> FencedOutcome {
         Error::NotInitialised => FencedOutcome::NotInitialised { message },
         Error::Permission => FencedOutcome::Permission { message },
         Error::Client => FencedOutcome::ClientError,
-        Error::Nested
+        Error::NameTooLong { .. }
+        | Error::Nested
         | Error::AlreadyOpen
         | Error::NoTransaction
         | Error::InstallUndone

@@ -39,6 +39,29 @@ test("every entry point with PostgreSQL has it, and it takes a ticket's name and
   }
 });
 
+test("it keeps the limit for names, in which the suffix of a permit's slot does not count", limit, async (t) => {
+  const pool = open(t);
+  const longest = (await counter(t)).name.padEnd(1_024, "n");
+
+  for (const name of [longest, `${longest}~slot~12`]) assert.equal(await fenced(name, 1n, pool, () => name), name);
+  for (const name of [`${longest}n`, "é".repeat(513), `a~slot~${"1".repeat(2_000)}`]) {
+    await assert.rejects(fenced(name, 1n, pool, never), { name: "RangeError", message: /at most 1024 bytes/ });
+  }
+});
+
+test("an error quotes only the start of a long name", limit, async (t) => {
+  const name = (await counter(t)).name.padEnd(1_024, "n");
+
+  await inOpenTransaction(async (holder) => {
+    await lockTransaction(holder, name);
+    await inOpenTransaction(async (rival) => {
+      const error = await lockTransaction(rival, name, { ifAvailable: true }).catch((denial) => denial);
+      assert.ok(error.message.includes(`"${name.slice(0, 200)}..."`), error.message);
+      assert.equal({ ...error }.lock, name);
+    });
+  });
+});
+
 test("a call that waits for the advisory lock gives way to a newer token behind it", limit, async (t) => {
   const [pool, { name }] = [open(t), await counter(t)];
 

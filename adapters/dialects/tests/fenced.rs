@@ -372,6 +372,23 @@ fn calls_succeed_exactly_if_they_commit_and_end_in_time() {
 }
 
 #[test]
+fn an_overlong_name_fails_before_any_statement() {
+    let names = [&[b'a'; 4096][..], &[b'b'; 4097]];
+    let claims = names.map(|name| Claim { name, token: Token::MIN });
+    let call = Call { claims: &claims, ..holder(&claims[0], &mut Random(0)).call };
+
+    for server in [Server::Postgres, Server::Mysql] {
+        let call = Call { dialect: server.dialect(), ..call };
+        let (mut attempt, step) = Attempt::start(&call, Stage::Install.into(), TIMEOUT);
+        assert!(matches!(step, Step::Fail(Error::NameTooLong { claim: 1 })), "{server:?}");
+        assert!(attempt.opening(&call).is_none());
+    }
+
+    let on_sqlite = Call { dialect: Server::Sqlite.dialect(), ..call };
+    assert!(matches!(Attempt::start(&on_sqlite, Stage::Install.into(), TIMEOUT).1, Step::Send(_)));
+}
+
+#[test]
 fn an_opening_commits_only_the_install_of_one_fence() {
     let claims = [b"a", b"b"].map(|name| Claim { name, token: Token::MIN });
     let one = holder(&claims[0], &mut Random(0)).call;

@@ -1,5 +1,6 @@
 // `fenced` with a token that was received, and no lease.
 import { Fence } from "../wasm/fence.js";
+import { toName } from "../lease/arguments.js";
 import { checkResource } from "../stores/resource.js";
 import { warnEachTime } from "../stores/self-check.js";
 import type { Micros, Token } from "../base/vocabulary.js";
@@ -42,7 +43,8 @@ export function fenced<Database extends object, T>(
 ): Promise<T>;
 export async function fenced(name: string, token: Token, ...args: unknown[]): Promise<unknown> {
   const given = toArguments(args, "name, token, ");
-  checkResource(name);
+  // A permit's token comes with the name of its slot, whose suffix does not count.
+  toName(checkResource(name).replace(/~slot~\d{1,10}$/, ""));
   // An empty fence admits every valid token.
   new Fence().admit(token);
   const settings = toSettings(given);

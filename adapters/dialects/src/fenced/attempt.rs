@@ -15,6 +15,7 @@ use super::{
     error::{Cause, Obstacle, cause},
     statements::{self, Raise},
 };
+use crate::sql::NAME_MAX;
 
 /// One transaction of a fenced call.
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +82,9 @@ impl Attempt {
             own_wait: 0,
         };
 
-        let step = if !attempt.is_search() {
+        let step = if let Some(claim) = first_overlong(call) {
+            Step::Fail(Error::NameTooLong { claim })
+        } else if !attempt.is_search() {
             attempt.set_isolation(call)
         } else if call.dialect.server == Server::Postgres {
             attempt.prepare_wait(call)
@@ -99,7 +102,8 @@ impl Attempt {
     /// commit the application's. No statement may run after one that has failed.
     #[must_use]
     pub fn opening<'a>(&mut self, call: &Call<'a>) -> Option<Opening<'a>> {
-        if call.dialect.server != Server::Postgres || self.is_search() {
+        let is_refused = first_overlong(call).is_some();
+        if call.dialect.server != Server::Postgres || self.is_search() || is_refused {
             return None;
         }
 
@@ -399,4 +403,12 @@ impl Attempt {
         self.state = state;
         Step::Send(statement)
     }
+}
+
+/// Returns the index of the first claim whose name is too long. SQLite's fences have no limit.
+fn first_overlong(call: &Call<'_>) -> Option<usize> {
+    if call.dialect.server == Server::Sqlite {
+        return None;
+    }
+    call.claims.iter().position(|claim| claim.name.len() > NAME_MAX)
 }

@@ -8,6 +8,7 @@ use core::{error, fmt};
 use tenure_core::StaleToken;
 
 use super::{Server, TransactionId};
+use crate::sql::DialectError;
 
 /// The message for a lease that includes a reader.
 pub const READER: &str =
@@ -31,6 +32,11 @@ pub enum Error {
         server: Server,
         /// The blocking transaction, if the server reveals it.
         blocker: Option<Blocker>,
+    },
+    /// A name is longer than the database's table for fences allows.
+    NameTooLong {
+        /// The index of the claim.
+        claim: usize,
     },
     /// The call is inside the block of another call for its fence, on the same database.
     Nested,
@@ -76,7 +82,14 @@ impl Error {
     /// Returns the index of the claim whose name belongs in the message.
     #[must_use]
     pub const fn claim(&self) -> usize {
-        if let Self::Stale { claim, .. } | Self::Blocked { claim, .. } = self { *claim } else { 0 }
+        if let Self::Stale { claim, .. }
+        | Self::Blocked { claim, .. }
+        | Self::NameTooLong { claim } = self
+        {
+            *claim
+        } else {
+            0
+        }
     }
 }
 
@@ -85,6 +98,7 @@ impl fmt::Display for Error {
         f.write_str(match self {
             Self::Stale { stale, .. } => return stale.fmt(f),
             Self::Blocked { server, blocker, .. } => return write_blocked(f, *server, *blocker),
+            Self::NameTooLong { .. } => return DialectError::NameTooLong.fmt(f),
             Self::Nested => {
                 "fenced transactions of one lock cannot be nested on one database, because the inner \
                  one would wait for the outer one: use the outer transaction, or end it first"

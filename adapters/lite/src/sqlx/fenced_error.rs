@@ -44,7 +44,8 @@ impl FencedError {
             dialect::Error::Permission => cause.map_or(Self::Refused(text), Self::Permission),
             dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
             dialect::Error::Client => cause.map_or(Self::Refused(text), Self::Database),
-            dialect::Error::Nested
+            dialect::Error::NameTooLong { .. }
+            | dialect::Error::Nested
             | dialect::Error::AlreadyOpen
             | dialect::Error::NoTransaction
             | dialect::Error::InstallUndone

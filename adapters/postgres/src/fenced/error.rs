@@ -4,7 +4,7 @@ use std::{error::Error, fmt};
 
 use tenure_core::{LossReason, StaleToken};
 use tenure_dialects::fenced::{self as dialect, Claim};
-use tenure_store::{ErrorKind, FenceError};
+use tenure_store::{ErrorKind, Excerpt, FenceError};
 
 /// The error of a [`Fenced`](super::Fenced) transaction.
 #[derive(Debug)]
@@ -73,7 +73,8 @@ impl FencedError {
             }
             dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
             dialect::Error::Client => client_error.map_or(Self::Refused(text), Self::Database),
-            dialect::Error::Nested
+            dialect::Error::NameTooLong { .. }
+            | dialect::Error::Nested
             | dialect::Error::AlreadyOpen
             | dialect::Error::NoTransaction
             | dialect::Error::InstallUndone
@@ -84,7 +85,7 @@ impl FencedError {
 
 /// Returns `message`, preceded by the name of the claim's lock if there is one.
 pub(super) fn about(claim: Option<&Claim<'_>>, message: impl fmt::Display) -> String {
-    let name = claim.and_then(|claim| tenure_store::LockName::new(claim.name).ok());
+    let name = claim.map(|claim| Excerpt::of(claim.name));
     name.map_or_else(|| message.to_string(), |name| format!("lock \"{name}\": {message}"))
 }
 

@@ -505,6 +505,18 @@ async fn each_database_gets_its_own_install_and_needs_the_table() {
 }
 
 #[tokio::test]
+async fn an_overlong_name_is_refused_and_only_its_start_is_quoted() {
+    let (database, _) = orders().await;
+    let name = "n".repeat(4097);
+    let error = fenced(&name, token(1), &mut database.client().await, never).await.unwrap_err();
+
+    let message = error.to_string();
+    assert!(matches!(error, FencedError::Refused(_)), "{error:?}");
+    assert!(message.contains("at most 4096 bytes") && message.len() < 500, "{message}");
+    assert_eq!(database.number("SELECT count(*) FROM tenure_v1_fence").await, 0);
+}
+
+#[tokio::test]
 async fn a_role_without_rights_on_the_fence_is_told_the_grant_that_it_needs() {
     const GRANT: &str = "GRANT SELECT, INSERT, UPDATE ON tenure_v1_fence TO ROLE";
     let (database, _) = orders().await;

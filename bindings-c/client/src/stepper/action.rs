@@ -68,6 +68,7 @@ pub(super) fn outcome_of(failure: Failure, lock: &LockName) -> Outcome {
             let message = about(lock, FenceError::Stale(stale));
             return Err(Error::new(TENURE_CLIENT_STALE_TOKEN, message));
         }
+        Failure::NameTooLong { .. } => return Err(Error::argument(about(lock, failure))),
         Failure::NotInitialised => {
             return Err(Error::new(TENURE_CLIENT_NOT_INITIALISED, about(lock, failure)));
         }
@@ -90,7 +91,7 @@ pub(super) fn outcome_of(failure: Failure, lock: &LockName) -> Outcome {
 }
 
 fn about(lock: &LockName, message: impl Display) -> String {
-    format!("lock \"{lock}\": {message}")
+    format!("lock \"{}\": {message}", lock.excerpt())
 }
 
 /// Keeps the texts of the last action, to which the host has pointers.

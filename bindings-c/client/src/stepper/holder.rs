@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use self_cell::self_cell;
 use tenure::{Guard, LockName, LossReason, Token};
 use tenure_dialects::fenced::{self as dialect, Claim};
 use tenure_support::fenced_queue::FencedQueue;
@@ -13,7 +14,7 @@ use crate::{
 
 pub(super) struct Holder {
     /// There is at least one, and they are sorted by name.
-    fences: Vec<Fence>,
+    fences: Fences,
     pub(super) queue: FencedQueue,
     /// `None` for a received token.
     lease: Option<Arc<Lease>>,
@@ -29,13 +30,32 @@ struct Fence {
     token: Token,
 }
 
+type ClaimList<'a> = Vec<Claim<'a>>;
+
+self_cell!(
+    /// Every statement needs the claims of all fences, so they are listed once.
+    struct Fences {
+        owner: Vec<Fence>,
+        #[covariant]
+        dependent: ClaimList,
+    }
+);
+
+impl Fences {
+    fn of(fences: Vec<Fence>) -> Self {
+        Self::new(fences, |fences| {
+            fences.iter().map(|it| Claim { name: it.name.as_bytes(), token: it.token }).collect()
+        })
+    }
+}
+
 impl Holder {
     /// Fails if the lease has been released.
     pub(super) fn of_lease(
         lease: Arc<Lease>,
         owns_lease: bool,
     ) -> Result<std::result::Result<Self, Reader>> {
-        let fences = lease.with(fences_of)?;
+        let fences = lease.with(fences_of)?.map(Fences::of);
         let queue = lease.fenced_queue.get_or_init(FencedQueue::default).clone();
         Ok(fences.map(|fences| Self { fences, queue, lease: Some(lease), owns_lease }))
     }
@@ -43,20 +63,21 @@ impl Holder {
     pub(super) fn of_token(name: LockName, token: Token) -> Self {
         let queue = FencedQueue::of_name(name.as_bytes());
         queue.note_token(token);
-        Self { fences: vec![Fence { name, token }], queue, lease: None, owns_lease: false }
+        let fences = Fences::of(vec![Fence { name, token }]);
+        Self { fences, queue, lease: None, owns_lease: false }
     }
 
-    pub(super) fn claims(&self) -> Vec<Claim<'_>> {
-        self.fences.iter().map(|it| Claim { name: it.name.as_bytes(), token: it.token }).collect()
+    pub(super) fn claims(&self) -> &[Claim<'_>] {
+        self.fences.borrow_dependent()
     }
 
     pub(super) fn names(&self) -> Vec<&[u8]> {
-        self.fences.iter().map(|fence| fence.name.as_bytes()).collect()
+        self.claims().iter().map(|claim| claim.name).collect()
     }
 
     /// Returns the name of the claim with this index.
     pub(super) fn name(&self, claim: usize) -> &LockName {
-        &self.fences[claim].name
+        &self.fences.borrow_owner()[claim].name
     }
 
     pub(super) fn default_timeout(&self) -> Duration {

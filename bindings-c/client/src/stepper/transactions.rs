@@ -137,10 +137,9 @@ impl Transactions {
         }
         self.holder.check()?;
 
-        let claims = self.holder.claims();
         let progress = Progress { newest_token: self.place.newest_token(), ..progress };
         let (attempt, step) =
-            PortableAttempt::start(&self.call(&claims), progress, self.place.remaining());
+            PortableAttempt::start(&self.call(), progress, self.place.remaining());
         let first = match self.own(step, &attempt) {
             Next::Send(first) => first,
             Next::Fail(failure) => return self.outcome_of(failure),
@@ -247,8 +246,7 @@ impl Transactions {
             return self.roll_back(Ok(Action::new(TENURE_CLIENT_FENCED_OWN_ERROR)));
         }
 
-        let claims = self.holder.claims();
-        let step = attempt.after_block(&self.call(&claims));
+        let step = attempt.after_block(&self.call());
         let next = self.own(step, &attempt);
         self.follow(attempt, next)
     }
@@ -288,8 +286,7 @@ impl Transactions {
     }
 
     fn advance(&self, attempt: &mut PortableAttempt, response: Response<'_>) -> Next {
-        let claims = self.holder.claims();
-        let step = attempt.next(&self.call(&claims), response);
+        let step = attempt.next(&self.call(), response);
         self.own(step, attempt)
     }
 
@@ -304,11 +301,11 @@ impl Transactions {
         }
     }
 
-    fn call<'a>(&'a self, claims: &'a [dialect::Claim<'a>]) -> Call<'a> {
+    fn call(&self) -> Call<'_> {
         let Settings { server, isolation, idle_timeout, .. } = self.settings;
         Call {
             dialect: server.dialect(),
-            claims,
+            claims: self.holder.claims(),
             isolation: isolation.filter(|_| server == Server::Postgres).map(|it| it.isolation),
             idle_timeout,
             enclosing: &self.enclosing,

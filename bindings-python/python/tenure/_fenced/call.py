@@ -11,7 +11,8 @@ from typing import NamedTuple, Optional
 
 from .. import _native
 from .._arguments import decode
-from .._errors import FenceTimeout, NotInitialised, PermissionDenied, StaleToken
+from .._errors import FenceTimeout, InvalidArgument, NotInitialised, PermissionDenied, StaleToken
+from .._quoting import quoted
 from .._waiting import wait, wait_async
 from .commit import Commit
 from .database import Database, is_autocommit
@@ -22,6 +23,7 @@ from .observer import observing
 _FAILURES: dict[str, type[Exception]] = {
     "stale": StaleToken,
     "timeout": FenceTimeout,
+    "invalid_argument": InvalidArgument,
     "not_initialised": NotInitialised,
     "permission": PermissionDenied,
 }
@@ -237,7 +239,7 @@ class Call:
 
     def _about(self, message: str, claim: int = 0) -> str:
         name, _ = self._holder.claims[claim]
-        return f"lock {decode(name)!r}: {message}"
+        return f"lock {quoted(decode(name))}: {message}"
 
 
 def _text(cell: object) -> str:

@@ -5,6 +5,7 @@ use std::{cell::Cell, future::pending, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use sqlx::query;
+use tenure_core::Token;
 use tenure_lite::FencedError;
 use tenure_servers::postgres::psql;
 use tokio::join;
@@ -251,4 +252,18 @@ async fn each_block_that_starts_commits_although_it_outlasts_its_lease() {
     let stored = sqlx::query_scalar::<_, i32>("SELECT id FROM payments ORDER BY id");
     assert_eq!(stored.fetch_all(&pool).await.unwrap(), paid);
     assert!(has_lost_inside.get());
+}
+
+#[tokio::test]
+async fn an_overlong_name_is_refused() {
+    let server = start().await;
+    let pool = pool(&server, 1);
+    let name = "n".repeat(4097);
+
+    let call = tenure_lite::fenced(&name, Token::MIN, &pool, async |_| Ok::<_, FencedError>(()));
+    let result = call.await;
+    assert!(
+        matches!(&result, Err(FencedError::Refused(why)) if why.contains("4096")),
+        "{result:?}"
+    );
 }
