@@ -106,3 +106,19 @@ def test_nesting_is_seen_through_another_name_for_the_local_host(postgres, engin
         nested = lease.fenced(by_name, timeout=0)
         with pytest.raises(RuntimeError, match="cannot be nested"), nested:
             pytest.fail("the block has run")
+
+
+@pytest.mark.parametrize(
+    ("version", "is_old"), [("2.0.9", True), ("2.0.37", True), ("2.0.38", False)]
+)
+def test_a_missing_event_names_the_minimum_version(engine, holder, monkeypatch, version, is_old):
+    def listen(*_, **__):
+        raise sqlalchemy.exc.InvalidRequestError("No such event 'commit'")
+
+    message = "needs SQLAlchemy 2.0.38" if is_old else "No such event"
+    with engine.connect() as connection:
+        monkeypatch.setattr(sqlalchemy, "__version__", version)
+        monkeypatch.setattr(event, "listen", listen)
+        refused = pytest.raises(sqlalchemy.exc.InvalidRequestError, match=message)
+        with refused, holder(1).fenced(connection):
+            pytest.fail("the block has run")

@@ -21,6 +21,9 @@ use crate::{
 /// Where [`debug_package`] puts the package, in the target folder.
 const DEBUG_PACKAGE: &str = "python-package";
 
+/// The minimum that the guide names.
+const OLDEST_SQLALCHEMY: &str = "SQLAlchemy==2.0.38";
+
 /// Assembles the package with the library of a debug build.
 pub(crate) fn build(report: &mut Report) {
     report.step("python: the package and the command", || {
@@ -50,6 +53,23 @@ pub(crate) fn fork_steps(report: &mut Report) {
         let mut python = module(&setup::python()?);
         python.env("PYTHONPATH", debug_package()?).env("TENURE_TEST_FORKS", "1000");
         pytest(python.env("PYTEST_ADDOPTS", "tests/test_fork.py"), &debug_command()?)
+    });
+}
+
+/// Runs the tests that use a database client with the oldest supported SQLAlchemy.
+pub(crate) fn oldest_sqlalchemy_steps(report: &mut Report) {
+    report.step("python: the oldest SQLAlchemy", || {
+        let interpreter = setup::python()?;
+        let oldest = tempfile::tempdir()?;
+        let mut install = pip_install(&interpreter);
+        run(install.args(["--no-deps", OLDEST_SQLALCHEMY, "--target"]).arg(oldest.path()))?;
+
+        // This folder comes before the environment's own SQLAlchemy.
+        let path = env::join_paths([&debug_package()?, oldest.path()])?;
+        let mut python = module(&interpreter);
+        python.env("PYTHONPATH", path);
+        python.env("PYTEST_ADDOPTS", "-k 'fenc or transaction_lock or pauses_database'");
+        pytest(&mut python, &debug_command()?)
     });
 }
 

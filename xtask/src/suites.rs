@@ -196,6 +196,7 @@ const LONG: [(&str, Steps); 31] = [
     ("install", |report, _| install_table::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
     ("forks", |report, _| python::fork_steps(report)),
+    ("sqlalchemy", |report, _| python::oldest_sqlalchemy_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("lite", |report, _| lite::steps(report)),
     ("orms", |report, _| wasm::orm_steps(report)),

@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from contextlib import ExitStack
 from typing import Any
 
+import sqlalchemy
 from sqlalchemy import event
+from sqlalchemy.exc import InvalidRequestError
 from sqlalchemy.orm import Session
+
+# Before it, the connections of an engine with `execution_options` have no events.
+_MIN_VERSION = (2, 0, 38)
+_TOO_OLD = (
+    "a fenced transaction on an engine with execution_options needs SQLAlchemy 2.0.38 or later, "
+    f"but this is {sqlalchemy.__version__}: upgrade it"
+)
 
 
 def blocking(value: Any) -> Any:  # noqa: ANN401 - importing the asynchronous classes needs greenlet
@@ -37,5 +47,14 @@ class Listeners(ExitStack):
     def add(
         self, target: object, name: str, listener: Callable[..., None], *, first: bool = False
     ) -> None:
-        event.listen(blocking(target), name, listener, insert=first)
+        try:
+            event.listen(blocking(target), name, listener, insert=first)
+        except InvalidRequestError as error:
+            if _version() < _MIN_VERSION:
+                raise InvalidRequestError(_TOO_OLD) from error
+            raise
         self.callback(event.remove, blocking(target), name, listener)
+
+
+def _version() -> tuple[int, ...]:
+    return tuple(int(number) for number in re.findall(r"\d+", sqlalchemy.__version__))
