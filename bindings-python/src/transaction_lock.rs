@@ -1,15 +1,15 @@
 //! The dialect of a transaction's lock. `tenure._transaction_lock` does the I/O.
 
 use pyo3::{exceptions::PyRuntimeError, prelude::*, types::PyInt};
-use tenure::{ErrorKind, LockName};
+use tenure::{ErrorKind, Excerpt};
 use tenure_dialects::postgres::transaction_lock::{
-    BUSY, Key, Refusal, Reply, Request, Round, Step,
+    BUSY, Evidence, IsHeld, Key, Refusal, Reply, Request, Round, Step,
 };
 
 use crate::{convert::duration, error::Error};
 
 /// One call that locks a transaction.
-#[pyclass(frozen, module = "tenure._native")]
+#[pyclass(module = "tenure._native")]
 pub(crate) struct TransactionLock {
     request: Request,
     /// How messages name the lock.
@@ -18,6 +18,9 @@ pub(crate) struct TransactionLock {
 
 #[pymethods]
 impl TransactionLock {
+    #[classattr]
+    const HELD: &'static str = IsHeld::YES;
+
     /// `numbers` is the key if there is no `name`.
     #[new]
     fn new(
@@ -33,11 +36,16 @@ impl TransactionLock {
         let key = key.map_err(|invalid| Error::new(ErrorKind::InvalidArgument, invalid))?;
 
         let label = match (name, key) {
-            (Some(name), _) => format!("lock '{}'", LockName::new(name).map_err(Error::from)?),
+            (Some(name), _) => format!("lock '{}'", Excerpt::of(name)),
             (None, Key::Number(number)) => format!("lock {number}"),
             (None, Key::Pair(first, second)) => format!("lock ({first}, {second})"),
         };
-        let request = Request { key, timeout: timeout.map(duration), is_cancellable };
+        let request = Request {
+            key,
+            timeout: timeout.map(duration),
+            is_cancellable,
+            evidence: Evidence::Setting,
+        };
         Ok(Self { request, label })
     }
 
@@ -51,8 +59,17 @@ impl TransactionLock {
         format!("{} {name}", Refusal::OtherDatabase)
     }
 
-    /// Returns the statements of the first round.
-    fn first(&self) -> Vec<String> {
+    /// Returns a statement whose cell is `HELD` if the session already holds the lock.
+    fn is_held_statement(&self) -> String {
+        IsHeld(self.request.key).to_string()
+    }
+
+    /// Returns the statements of the first round. `has_status` is whether the client tells if a
+    /// transaction is open.
+    fn first(&mut self, has_status: bool) -> Vec<String> {
+        if has_status {
+            self.request.evidence = Evidence::Status;
+        }
         texts(self.request.first())
     }
 

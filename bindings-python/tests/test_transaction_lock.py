@@ -75,6 +75,23 @@ def test_concurrent_updates_are_all_kept_through_pgbouncer(databases, postgres, 
 
 
 @case(ON_POSTGRES)
+async def test_a_free_lock_changes_no_setting(client, name):
+    async with transaction(client) as db:
+        await lock(client, db, name)
+        tried = "SELECT coalesce(current_setting('tenure.xact_tried', true), '')"
+        assert await client.sql(db, tried) == ""
+
+
+def test_a_driver_that_hides_its_transaction_must_show_it(postgres, name, monkeypatch):
+    monkeypatch.setattr("tenure._transaction_lock.is_in_transaction", lambda _: None)
+    with psycopg.connect(postgres.url, autocommit=True) as connection:
+        with pytest.raises(RuntimeError, match="no transaction"):
+            tenure.lock_transaction(connection, name)
+        with connection.transaction():
+            tenure.lock_transaction(connection, name)
+
+
+@case(ON_POSTGRES)
 async def test_a_wait_leaves_the_transaction_and_its_timeouts_as_they_were(client, name):
     with holding(client.database, name) as holder:
         async with transaction(client) as db:

@@ -143,6 +143,88 @@ def test_pending_changes_of_an_asynchronous_session_are_refused(async_engine):
         asyncio.run(change_and_lock())
 
 
+@pytest.mark.parametrize("key", ["account:7", 0, -7, 2**63 - 1, -(2**63), (-1, 2**31 - 1), (7, -1)])
+def test_a_held_lock_is_taken_again_without_flushing_or_expiring(bank, engine, key):
+    with orm.Session(engine) as session:
+        tenure.lock_transaction(session, key)
+        account = session.get(Account, 7)
+        account.balance += 10
+
+        tenure.lock_transaction(session, key)
+        assert account in session.dirty
+        assert not sqlalchemy.inspect(account).expired_attributes
+        session.commit()
+    assert balance(bank) == 10
+
+
+def test_an_asynchronous_session_takes_a_held_lock_again_without_reloading(bank, async_engine):
+    async def deposit_twice():
+        async with AsyncSession(async_engine) as session:
+            await tenure.lock_transaction_async(session, "account:7")
+            account = await session.get(Account, 7)
+            account.balance += 10
+
+            await tenure.lock_transaction_async(session, "account:7")
+            assert account in session.dirty
+            account.balance += 5
+            await session.commit()
+
+    asyncio.run(deposit_twice())
+    assert balance(bank) == 15
+
+
+@pytest.mark.parametrize(
+    "other_lock",
+    [
+        "pg_advisory_xact_lock(8)",
+        "pg_advisory_xact_lock(0, 7)",
+        "pg_advisory_xact_lock(4294967303)",
+        "pg_advisory_xact_lock_shared(7)",
+    ],
+)
+def test_pending_changes_are_refused_under_a_similar_lock(engine, other_lock):
+    with orm.Session(engine) as session:
+        session.execute(sqlalchemy.text(f"SELECT {other_lock}"))
+        session.add(Account(id=8, balance=0))
+        with pytest.raises(RuntimeError, match="pending changes"):
+            tenure.lock_transaction(session, 7)
+
+
+def test_pending_changes_are_refused_if_another_session_has_the_lock(engine):
+    with orm.Session(engine) as holder, orm.Session(engine) as session:
+        tenure.lock_transaction(holder, "account:7")
+        session.add(Account(id=8, balance=0))
+        with pytest.raises(RuntimeError, match="pending changes"):
+            tenure.lock_transaction(session, "account:7", blocking=False)
+
+
+def test_pending_changes_are_refused_after_a_savepoint_has_freed_the_lock(bank, engine):
+    with orm.Session(engine) as session:
+        savepoint = session.begin_nested()
+        tenure.lock_transaction(session, "account:7")
+        savepoint.rollback()
+
+        session.add(Account(id=8, balance=0))
+        with pytest.raises(RuntimeError, match="pending changes"):
+            tenure.lock_transaction(session, "account:7")
+        assert is_free(bank)
+
+
+def test_an_asynchronous_sessions_savepoint_frees_the_lock_too(bank, async_engine):
+    async def lock_after_rollback():
+        async with AsyncSession(async_engine) as session:
+            savepoint = await session.begin_nested()
+            await tenure.lock_transaction_async(session, "account:7")
+            await savepoint.rollback()
+
+            session.add(Account(id=8, balance=0))
+            with pytest.raises(RuntimeError, match="pending changes"):
+                await tenure.lock_transaction_async(session, "account:7")
+            assert is_free(bank)
+
+    asyncio.run(lock_after_rollback())
+
+
 def test_a_session_without_a_default_engine_is_refused(engine):
     with pytest.raises(TypeError, match="no default engine"):
         tenure.lock_transaction(orm.Session(binds={Account: engine}), "account:7")
@@ -175,6 +257,16 @@ def test_the_guides_example_for_sqlalchemy_keeps_every_deposit(bank, async_engin
 
     asyncio.run(deposit_concurrently())
     assert balance(bank) == 10
+
+
+def test_the_guides_example_for_several_locks_keeps_every_payment(bank, async_engine):
+    pay = guide_example("transaction-lock", "Python", Account=Account)["pay_interest"]
+
+    async def pay_concurrently():
+        await asyncio.gather(*(pay(AsyncSession(async_engine), [7]) for _ in range(4)))
+
+    asyncio.run(pay_concurrently())
+    assert balance(bank) == 4
 
 
 def undetected(**names):

@@ -5,7 +5,9 @@ use alloc::{
     vec::Vec,
 };
 
-use tenure_dialects::postgres::transaction_lock::{InvalidKey, Key, Refusal, Reply, Request, Step};
+use tenure_dialects::postgres::transaction_lock::{
+    Evidence, InvalidKey, Key, Refusal, Reply, Request, Step,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
@@ -23,6 +25,7 @@ js_struct! {
         numbers: Vec<String>,
         timeout: Option<Micros>,
         is_cancellable: bool,
+        has_status: bool,
     }
 }
 
@@ -79,7 +82,8 @@ fn to_request(request: &TransactionLockRequest) -> Result<Request, InvalidKey> {
             Key::of_numbers(&request.numbers.iter().map(parse).collect::<Vec<_>>())?
         }
     };
-    Ok(Request { key, timeout: request.timeout, is_cancellable: request.is_cancellable })
+    let evidence = if request.has_status { Evidence::Status } else { Evidence::Setting };
+    Ok(Request { key, timeout: request.timeout, is_cancellable: request.is_cancellable, evidence })
 }
 
 fn next(request: &Request, reply: Option<&TransactionLockReply>) -> Step {

@@ -47,6 +47,14 @@ test("it and `tenure run` on postgres+advisory:// exclude each other", limit, as
   assert.equal(await job.status, 0);
 });
 
+test("a free lock changes no setting if the client tells that a transaction is open", limit, async (t) => {
+  const client = await begin(t);
+  await lockTransaction(client, "free");
+
+  const { rows } = await client.query("SELECT current_setting('tenure.xact_tried', true) AS tried");
+  assert.deepEqual(rows, [{ tried: null }]);
+});
+
 test("numbers are the server's own keys", limit, async (t) => {
   for (const key of [0, -7, 2n ** 63n - 1n, -(2n ** 63n), [-(2 ** 31), 2n ** 31n - 1n]]) {
     const holder = await begin(t);

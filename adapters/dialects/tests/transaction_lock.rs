@@ -2,9 +2,16 @@
 
 use core::time::Duration;
 
-use tenure_dialects::postgres::transaction_lock::{InvalidKey, Key, Refusal, Reply, Request, Step};
+use tenure_dialects::postgres::transaction_lock::{
+    Evidence, InvalidKey, Key, Refusal, Reply, Request, Step,
+};
 
-const REQUEST: Request = Request { key: Key::Number(7), timeout: None, is_cancellable: false };
+const REQUEST: Request = Request {
+    key: Key::Number(7),
+    timeout: None,
+    is_cancellable: false,
+    evidence: Evidence::Setting,
+};
 
 const BUSY: Reply<'_> = Reply {
     cell: "busy,new",
@@ -64,6 +71,29 @@ fn a_client_that_tells_is_believed() {
         let reply = Reply { cell, is_in_transaction: Some(false), ..BUSY };
         assert_eq!(REQUEST.next(reply), Step::Refuse(Refusal::NoTransaction));
     }
+}
+
+#[test]
+fn only_the_last_choice_of_evidence_leaves_a_setting() {
+    let sets = |evidence| {
+        let mut statements = Request { evidence, ..REQUEST }.first().statements();
+        statements.any(|statement| statement.to_string().contains("set_config"))
+    };
+    assert!(!sets(Evidence::Status));
+    assert!(!sets(Evidence::StartTime));
+    assert!(sets(Evidence::Setting));
+}
+
+#[test]
+fn without_a_setting_the_first_try_must_show_the_transaction() {
+    let silent = Reply { cell: "held,new", is_in_transaction: None, ..BUSY };
+    for evidence in [Evidence::Status, Evidence::StartTime] {
+        let request = Request { evidence, ..REQUEST };
+        assert_eq!(request.next(silent), Step::Refuse(Refusal::NoTransaction));
+    }
+
+    let request = Request { evidence: Evidence::StartTime, ..REQUEST };
+    assert_eq!(request.next(Reply { cell: "held,on", ..silent }), Step::Held);
 }
 
 #[test]

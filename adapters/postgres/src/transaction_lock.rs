@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tenure_dialects::postgres::transaction_lock::{
-    BUSY, InvalidKey, Key, Refusal, Reply, Request, Round, Step,
+    BUSY, Evidence, InvalidKey, Key, Refusal, Reply, Request, Round, Step,
 };
 use tenure_store::{ErrorKind, LockName, StoreError};
 use tokio::time::Instant;
@@ -89,7 +89,7 @@ pub struct TransactionKey {
 
 impl From<&LockName> for TransactionKey {
     fn from(name: &LockName) -> Self {
-        Self { key: Key::of_name(name.as_bytes()), label: format!("lock \"{name}\"") }
+        Self { key: Key::of_name(name.as_bytes()), label: format!("lock \"{}\"", name.excerpt()) }
     }
 }
 
@@ -140,20 +140,20 @@ async fn lock(
     let key = key.map_err(|invalid| {
         StoreError::refused(invalid.to_string()).with_kind(ErrorKind::InvalidArgument)
     })?;
-    let request = Request { key, timeout, is_cancellable: true };
+
+    // The client does not tell whether a statement has ended the transaction.
+    let request = Request { key, timeout, is_cancellable: true, evidence: Evidence::StartTime };
     let started = Instant::now();
 
-    // The client does not tell whether a statement has ended the transaction. The second try that
-    // shows it is sent with the first, which saves a round trip.
-    let mut rounds = vec![request.first(); 2];
+    let mut round = request.first();
     loop {
-        let cell = send(transaction, &rounds).await;
+        let cell = send(transaction, round).await;
         let cell = cell.map_err(|error| statement_failed(&label.as_str(), &error))?;
         let elapsed = started.elapsed();
         let reply = Reply { cell: &cell, is_first: false, is_in_transaction: None, elapsed };
 
-        rounds = match request.next(reply) {
-            Step::Send(next) => vec![next],
+        round = match request.next(reply) {
+            Step::Send(next) => next,
             Step::Held => return Ok(()),
             Step::Busy => {
                 let error = StoreError::refused_for_now(format!("{label}: {BUSY}"));
@@ -171,13 +171,9 @@ async fn lock(
 /// them.
 async fn send(
     transaction: &Transaction<'_>,
-    rounds: &[Round],
+    round: Round,
 ) -> Result<String, tokio_postgres::Error> {
-    let texts: Vec<_> = rounds
-        .iter()
-        .flat_map(|round| round.statements())
-        .map(|statement| statement.to_string())
-        .collect();
+    let texts: Vec<_> = round.statements().map(|statement| statement.to_string()).collect();
     let mut cell = String::new();
     for reply in join_all(texts.iter().map(|text| transaction.simple_query(text))).await {
         for message in reply? {

@@ -15,12 +15,17 @@ from ._fenced.database import complete, is_in_transaction
 from ._joined import Client, client_of, resolve
 from ._joined.turns import turn_on
 from ._keeping import keeps_advisory_lock
+from ._quoting import quoted
 
 Key = Union[Name, int, tuple[int, int]]
 
 # How long a cancelled call waits for the server before it cancels its statement, in seconds.
 _CANCEL_GRACE = 5
 
+_PENDING_CHANGES = (
+    "the session has pending changes, which were decided on without the lock: take the lock "
+    "first, and then read and change the objects; with several locks, take all of them first"
+)
 _BEHIND_WAIT = (
     "an earlier call on this transaction is still waiting for its lock: wait longer, or try again "
     "later"
@@ -39,6 +44,9 @@ def lock_transaction(
     `database` is `django.db.connection`, a session or connection of SQLAlchemy, or a connection of
     psycopg 3. It needs no store and no tables. Read the data after this call, which expires a
     session's objects. A rollback to an earlier savepoint releases the lock.
+
+    A session that has pending changes can only take a lock again that it already holds. Nothing is
+    then flushed or expired.
 
     If you have a session, pass it. With `session.connection()`, its objects are not expired, and
     its pending changes are not refused.
@@ -69,7 +77,7 @@ def lock_transaction(
             complete(_Call(client, request).run(before_wait=lambda: None))
     except Busy as error:
         if is_kept:
-            error.args = (f"lock {key!r}: {_BEHIND_KEPT_LEASE}",)
+            error.args = (f"lock {quoted(key)}: {_BEHIND_KEPT_LEASE}",)
         raise
 
 
@@ -101,7 +109,7 @@ async def _lock_async(database: object, key: Key, blocking: bool, timeout: Durat
     call = _Call(client, request)
     with _naming_busy(key), turn_on(database) as turn:
         if not await turn.wait(limit):
-            raise Busy(f"lock {key!r}: {_BEHIND_WAIT}")
+            raise Busy(f"lock {quoted(key)}: {_BEHIND_WAIT}")
 
         # Cancelling a statement would abort the transaction, so they get a task of their own.
         task = asyncio.ensure_future(call.run(before_wait=turn.report_blocked))
@@ -135,8 +143,12 @@ class _Call:
         self.is_cancelled = False
 
     async def run(self, before_wait: Callable[[], None]) -> None:
-        self._client.refuse_earlier_work()
-        statements = self._request.first()
+        has_changes = self._client.has_pending_changes()
+        if has_changes and not await self._is_held():
+            raise RuntimeError(_PENDING_CHANGES)
+
+        has_status = await self._is_in_transaction() is not None
+        statements = self._request.first(has_status)
         is_first = True
 
         while statements:
@@ -148,12 +160,21 @@ class _Call:
                 row = await self._client.execute(statement)
 
             cell = _text(row[0]) if row else ""
-            is_open = is_in_transaction(self._client.driver_connection())
+            is_open = await self._is_in_transaction()
             elapsed = time.monotonic() - self._started
             statements = self._request.next(cell, is_first, is_open, elapsed)
             is_first = False
 
-        await self._client.forget_reads()
+        # Under a lock that was already held, nothing is out of date, and the changes must stay.
+        if not has_changes:
+            await self._client.forget_reads()
+
+    async def _is_held(self) -> bool:
+        row = await self._client.execute(self._request.is_held_statement())
+        return row is not None and _text(row[0]) == self._request.HELD
+
+    async def _is_in_transaction(self) -> bool | None:
+        return is_in_transaction(await self._client.driver_connection())
 
 
 def _text(cell: object) -> str:

@@ -23,7 +23,7 @@ export interface TransactionLockOptions {
 }
 
 /** @internal */
-export function toRequest(key: unknown, options: TransactionLockOptions): TransactionLockRequest {
+export function toRequest(key: unknown, options: TransactionLockOptions): Omit<TransactionLockRequest, "hasStatus"> {
   if (typeof options !== "object") throw new TypeError("lockTransaction() takes options, and no callback");
 
   const { timeout, ifAvailable, signal, ...others } = options;

@@ -30,10 +30,11 @@ export async function lockTransaction(
   key: TransactionKey,
   options?: TransactionLockOptions,
 ): Promise<void> {
-  const request = toRequest(key, options ?? {});
+  const wanted = toRequest(key, options ?? {});
   const unwrapped = unwrap(transaction);
   const client = join(unwrapped);
   refuseCachedReads(transaction);
+  const request = { ...wanted, hasStatus: client.isInTransaction?.() !== undefined };
   const started = clock.now();
 
   // This throws for an invalid key, which need not wait for its turn.

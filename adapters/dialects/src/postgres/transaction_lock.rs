@@ -85,6 +85,36 @@ pub struct Request {
     /// Whether the caller may give up between rounds, which must then be short. Each takes a new
     /// place in the server's queue.
     pub is_cancellable: bool,
+    /// What shows that a transaction is open.
+    pub evidence: Evidence,
+}
+
+/// What shows that a try has run in a transaction that is still open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::exhaustive_enums, reason = "the clients of the same release choose one")]
+pub enum Evidence {
+    /// The client tells, in [`Reply::is_in_transaction`].
+    Status,
+    /// The transaction began before the statement. This needs simple queries, because a prepared
+    /// statement is always later than its own transaction.
+    StartTime,
+    /// A second try sees a setting that the first has left, and that ends with its transaction. It is
+    /// the last choice, because `set_config` pins the connection on RDS Proxy.
+    Setting,
+}
+
+impl Evidence {
+    /// Returns an expression that is `on` if the transaction is older than the try, or else `new`.
+    const fn expression(self) -> &'static str {
+        match self {
+            Self::Status => "'new'",
+            Self::StartTime => "CASE WHEN now() = statement_timestamp() THEN 'new' ELSE 'on' END",
+            Self::Setting => {
+                "CASE WHEN current_setting('tenure.xact_tried', true) = 'on' THEN 'on' \
+                 WHEN set_config('tenure.xact_tried', 'on', true) = 'on' THEN 'new' END"
+            }
+        }
+    }
 }
 
 /// What a round has returned.
@@ -119,13 +149,13 @@ impl Request {
     /// Returns the first round, which is one statement.
     #[must_use]
     pub const fn first(&self) -> Round {
-        Round { key: self.key, wait: None }
+        Round { key: self.key, evidence: self.evidence, wait: None }
     }
 
     /// Returns the step that follows `reply`.
     #[must_use]
     pub fn next(&self, reply: Reply<'_>) -> Step {
-        let (outcome, has_seen_earlier_try) = match reply.cell.split_once(',') {
+        let (outcome, is_shown_open) = match reply.cell.split_once(',') {
             Some((outcome, "on")) => (outcome, true),
             Some((outcome, "new")) => (outcome, false),
             _ => return Step::Refuse(Refusal::Garbled),
@@ -140,11 +170,10 @@ impl Request {
             _ => return Step::Refuse(Refusal::Garbled),
         };
 
-        // A try leaves a setting that ends with its transaction. If the client does not tell
-        // whether one is open, a second try shows it.
+        let needs_second_try = reply.is_first && self.evidence == Evidence::Setting;
         match reply.is_in_transaction {
-            None if !has_seen_earlier_try && reply.is_first => Step::Send(self.first()),
-            None if !has_seen_earlier_try => Step::Refuse(Refusal::NoTransaction),
+            None if !is_shown_open && needs_second_try => Step::Send(self.first()),
+            None if !is_shown_open => Step::Refuse(Refusal::NoTransaction),
             Some(false) => Step::Refuse(Refusal::NoTransaction),
             _ if is_held => Step::Held,
             _ => self.wait(reply.elapsed),
@@ -162,7 +191,7 @@ impl Request {
         }
 
         let wait = Wait { millis: limit.map_or(0, to_millis), is_slice: self.is_cancellable };
-        Step::Send(Round { key: self.key, wait: Some(wait) })
+        Step::Send(Round { wait: Some(wait), ..self.first() })
     }
 }
 
@@ -176,6 +205,7 @@ fn to_millis(limit: Duration) -> u32 {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Round {
     key: Key,
+    evidence: Evidence,
     wait: Option<Wait>,
 }
 
@@ -183,7 +213,7 @@ impl Round {
     /// Returns the text of each statement.
     pub fn statements(self) -> impl Iterator<Item = impl fmt::Display> {
         let waiting = self.wait.map(|wait| [Statement::Prepare(self.key, wait), Statement::Wait]);
-        waiting.into_iter().flatten().chain([Statement::Try(self.key)])
+        waiting.into_iter().flatten().chain([Statement::Try(self.key, self.evidence)])
     }
 }
 
@@ -195,7 +225,7 @@ struct Wait {
 }
 
 enum Statement {
-    Try(Key),
+    Try(Key, Evidence),
     /// Passes the key and the limit in settings, because `pg_stat_statements` would keep each text
     /// of a `DO` block. It also lifts the `statement_timeout`, which would abort the transaction.
     Prepare(Key, Wait),
@@ -205,9 +235,11 @@ enum Statement {
 impl fmt::Display for Statement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Try(key) => {
+            Self::Try(key, evidence) => {
                 f.write_str(ON_PRIMARY)?;
-                write!(f, include_str!("transaction_lock_try.sql"), key = Arguments(key))
+                let key = Arguments(key);
+                let evidence = evidence.expression();
+                write!(f, include_str!("transaction_lock_try.sql"), key = key, evidence = evidence)
             }
             Self::Prepare(key, wait) => {
                 f.write_str(ON_PRIMARY)?;
@@ -216,6 +248,39 @@ impl fmt::Display for Statement {
             }
             Self::Wait => f.write_str(include_str!("transaction_lock_wait.sql")),
         }
+    }
+}
+
+/// Asks whether the session already holds a lock, and takes none. `Display` gives its text.
+///
+/// Only the server knows, because a rollback to a savepoint releases the lock. It does not say
+/// whether the lock ends with the transaction, so a [`Request`] must follow.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_structs, reason = "the clients of the same release build it")]
+pub struct IsHeld(pub Key);
+
+impl IsHeld {
+    /// The statement's only cell if the lock is held.
+    pub const YES: &str = "held";
+}
+
+impl fmt::Display for IsHeld {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // `pg_locks` shows a key as two unsigned halves, and how many numbers it has.
+        let (high, low, numbers) = match self.0 {
+            Key::Number(number) => (number >> 32, number, 1),
+            Key::Pair(first, second) => (first.into(), second.into(), 2),
+        };
+        let mask = i64::from(u32::MAX);
+
+        f.write_str(ON_PRIMARY)?;
+        write!(
+            f,
+            include_str!("transaction_lock_is_held.sql"),
+            high = high & mask,
+            low = low & mask,
+            numbers = numbers
+        )
     }
 }
 

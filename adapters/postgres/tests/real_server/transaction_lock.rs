@@ -39,6 +39,18 @@ async fn deposit(url: String) {
 }
 
 #[tokio::test]
+async fn a_free_lock_changes_no_setting() {
+    let database = Database::bare().await;
+    let mut client = database.client().await;
+    let transaction = client.transaction().await.unwrap();
+    lock_transaction(&transaction, "account:7").await.unwrap();
+
+    let tried = "SELECT current_setting('tenure.xact_tried', true)";
+    let row = transaction.query_one(tried, &[]).await.unwrap();
+    assert_eq!(row.get::<_, Option<&str>>(0), None);
+}
+
+#[tokio::test]
 async fn concurrent_updates_are_all_kept_directly_and_through_pgbouncer() {
     let database = Database::bare().await;
     let pooler = postgres::pool(database.port(), &[("pool_mode", "transaction")]).unwrap();

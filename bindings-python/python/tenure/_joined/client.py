@@ -19,11 +19,12 @@ class Client(ABC):
         """Return the statement's first row, if it has one."""
 
     @abstractmethod
-    def driver_connection(self) -> object:
-        """Return the driver's own connection, on which the last statement ran."""
+    async def driver_connection(self) -> object:
+        """Return the driver's own connection, on which the statements run."""
 
-    def refuse_earlier_work(self) -> None:  # noqa: B027
-        """Raise if the client would write what was decided on without the lock."""
+    def has_pending_changes(self) -> bool:
+        """Return whether the client would write what was decided on before this call."""
+        return False
 
     async def forget_reads(self) -> None:  # noqa: B027
         """Discard what the client has cached, because the last holder may have changed it."""

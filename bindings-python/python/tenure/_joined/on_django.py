@@ -18,5 +18,6 @@ class Django(Client):
             cursor.execute(text)
             return cursor.fetchone() if cursor.description else None
 
-    def driver_connection(self) -> object:
+    async def driver_connection(self) -> object:
+        self._connection.ensure_connection()
         return self._connection.connection

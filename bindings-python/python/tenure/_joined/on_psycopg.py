@@ -32,5 +32,5 @@ class Psycopg(Client):
             row = await result_of(cursor.fetchone()) if cursor.description else None
         return row
 
-    def driver_connection(self) -> object:
+    async def driver_connection(self) -> object:
         return self._connection

@@ -14,10 +14,6 @@ from .._fenced.sqlalchemy_objects import blocking, has_pending_changes
 from .._fenced.sqlalchemy_reload import LoadedObjects
 from .client import Client, pool_error, require_postgres
 
-_PENDING_CHANGES = (
-    "the session has pending changes, which were decided on without the lock: take the lock "
-    "first, and then read and change the objects; with several locks, take all of them first"
-)
 _NO_BIND = (
     "the session has no default engine, so it is not known which database to lock: create it with "
     "bind=engine"
@@ -50,18 +46,16 @@ class SqlAlchemy(Client):
             raise TypeError(_NO_BIND) from None
         require_postgres(bind.dialect.name)
 
-    def refuse_earlier_work(self) -> None:
-        if self._session is not None and has_pending_changes(self._session):
-            raise RuntimeError(_PENDING_CHANGES)
+    def has_pending_changes(self) -> bool:
+        return self._session is not None and has_pending_changes(self._session)
 
     async def execute(self, text: str) -> Sequence[object] | None:
-        if self._connection is None:
-            self._connection = await result_of(self._client.connection())
-        result = await result_of(self._connection.exec_driver_sql(text))
+        connection = await self._connect()
+        result = await result_of(connection.exec_driver_sql(text))
         return result.first() if result.returns_rows else None
 
-    def driver_connection(self) -> object:
-        return blocking(self._connection).connection.driver_connection
+    async def driver_connection(self) -> object:
+        return blocking(await self._connect()).connection.driver_connection
 
     async def forget_reads(self) -> None:
         if self._session is None:
@@ -70,3 +64,8 @@ class SqlAlchemy(Client):
             await self._client.run_sync(LoadedObjects(self._session).reload, on_every_bind=True)
         else:
             self._session.expire_all()
+
+    async def _connect(self) -> Any:  # noqa: ANN401 - blocking or asynchronous
+        if self._connection is None:
+            self._connection = await result_of(self._client.connection())
+        return self._connection
