@@ -155,8 +155,8 @@ test("nothing is kept for a name whose calls have ended", limit, async () => {
   };
 
   const before = heapUsed();
-  for (let index = 0; index < 400; index++) {
-    const name = Buffer.alloc(100_000, `${index} `).toString();
+  for (let index = 0; index < 40_000; index++) {
+    const name = Buffer.alloc(1_000, `${index} `).toString();
     await assert.rejects(fenced(name, 1n, failing, never), /no database/);
   }
   assert.ok(heapUsed() - before < 10_000_000);
