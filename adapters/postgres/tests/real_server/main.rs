@@ -28,6 +28,7 @@ mod replication;
 mod reservations;
 mod scope;
 mod statements;
+mod statistics;
 mod transaction;
 mod transaction_lock;
 mod wake_ups;
