@@ -98,7 +98,7 @@ impl Shared {
             status.warnings.push(format!(
                 "the key \"{}\" has a value that Tenure did not write, and is another client's \
                  election or application data: if it is data, give the lock another name",
-                Excerpt::of(&found.key)
+                Excerpt::of(found.key)
             ));
         }
 
@@ -251,7 +251,7 @@ fn warning(found: &dialect::KeyValue<'_>) -> String {
     format!(
         "the key \"{}\" {oddity}; it blocks the lock, and may be application data: if so, give the \
          lock another name",
-        Excerpt::of(&found.key)
+        Excerpt::of(found.key)
     )
 }
 
