@@ -160,7 +160,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 31] = [
+const LONG: [(&str, Steps); 32] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -196,6 +196,7 @@ const LONG: [(&str, Steps); 31] = [
     ("install", |report, _| install_table::steps(report)),
     ("wheel", |report, _| python::install_steps(report)),
     ("forks", |report, _| python::fork_steps(report)),
+    ("sqlalchemy", |report, _| python::oldest_sqlalchemy_steps(report)),
     ("examples", |report, _| examples::steps(report)),
     ("lite", |report, _| lite::steps(report)),
     ("orms", |report, _| wasm::orm_steps(report)),
