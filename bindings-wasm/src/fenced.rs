@@ -14,11 +14,15 @@ use tenure_core::Token;
 use tenure_dialects::fenced::{
     self, Answer, Attempt, Call, Claim, Error, Progress, Server, Stage, Statement, Step,
 };
-use wasm_bindgen::prelude::wasm_bindgen;
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
-    conversation::{Exchange, FenceOffer, Stop, dialect},
-    js::declare::{js_enum, js_struct},
+    conversation::FenceOffer,
+    js::{
+        convert::FromJs as _,
+        declare::{js_enum, js_struct},
+    },
+    resumable::{RawOperation, send},
 };
 
 js_enum!(Stage: FromJs, ToJs { Probe, Install, Work, WorkAfterInstall });
@@ -78,13 +82,11 @@ js_enum! {
 
 type Micros = Duration;
 
-dialect! {
-    fn fenced_attempt(
-        question: FencedQuestion,
-        exchange: Exchange<FencedMessage, FencedResponse>,
-    ) -> Result<FencedOutcome, Stop> {
-        run(&question, exchange)
-    }
+/// Starts one transaction. It takes a `FencedQuestion`, sends each `FencedMessage` for a
+/// `FencedResponse`, and ends with a `FencedOutcome`.
+#[wasm_bindgen]
+pub fn new_fenced_attempt(question: &JsValue) -> Result<RawOperation, JsValue> {
+    Ok(RawOperation::new(run(FencedQuestion::from_js(question)?)))
 }
 
 /// Returns whether a `COMMIT` that failed with this SQLSTATE may have taken effect.
@@ -93,10 +95,7 @@ pub fn fenced_commit_is_unknown(state: &str) -> bool {
     fenced::leaves_commit_unknown(Server::Postgres, state)
 }
 
-fn run(
-    question: &FencedQuestion,
-    exchange: &mut Exchange<FencedMessage, FencedResponse>,
-) -> Result<FencedOutcome, Stop> {
+async fn run(question: FencedQuestion) -> FencedOutcome {
     let claims: Vec<_> = question.claims.iter().map(to_claim).collect();
     let call = Call {
         dialect: const { Server::Postgres.dialect() },
@@ -106,40 +105,40 @@ fn run(
         enclosing: &question.enclosing,
         is_in_test_transaction: false,
     };
-    let progress = to_progress(question);
+    let progress = to_progress(&question);
 
     let (mut attempt, mut step) = Attempt::start(&call, progress, question.remaining);
     if question.sends_opening
         && let Some(opening) = attempt.opening(&call)
     {
-        let response = exchange.send(|| FencedMessage::Opening {
+        let message = FencedMessage::Opening {
             statements: opening.statements.iter().flatten().map(to_js_statement).collect(),
             commits: opening.commits,
-        })?;
+        };
+        let response: FencedResponse = send(&message).await;
         step = attempt.opened(&call, &response.cells(), response.error.as_deref());
     }
 
     loop {
         step = match step {
             Step::Send(statement) => {
-                let message =
-                    || FencedMessage::Statement { statement: to_js_statement(&statement) };
-                let response = exchange.send(message)?;
+                let message = FencedMessage::Statement { statement: to_js_statement(&statement) };
+                let response: FencedResponse = send(&message).await;
                 let done = Answer::Done { row: &response.cells(), is_autocommit: false };
                 attempt.next(&call, response.error.as_deref().map_or(done, Answer::Error))
             }
             Step::RunBlock(transaction) => {
-                exchange.send(|| FencedMessage::Block { transaction })?;
+                send::<()>(&FencedMessage::Block { transaction }).await;
                 attempt.after_block(&call)
             }
-            Step::Commit => return Ok(FencedOutcome::Commit),
+            Step::Commit => return FencedOutcome::Commit,
             Step::CommitAndContinue(next) => {
-                return Ok(FencedOutcome::CommitAndContinue { progress: to_js_progress(next) });
+                return FencedOutcome::CommitAndContinue { progress: to_js_progress(next) };
             }
             Step::RollBackAndContinue(next) => {
-                return Ok(FencedOutcome::RollBackAndContinue { progress: to_js_progress(next) });
+                return FencedOutcome::RollBackAndContinue { progress: to_js_progress(next) };
             }
-            Step::Fail(error) => return Ok(failure(error)),
+            Step::Fail(error) => return failure(error),
         };
     }
 }

@@ -61,6 +61,8 @@ mod redis;
 mod reservation;
 #[cfg(feature = "redis")]
 mod restart;
+#[cfg(feature = "postgres")]
+mod resumable;
 #[cfg(feature = "server")]
 mod server;
 mod settings;

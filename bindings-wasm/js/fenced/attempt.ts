@@ -3,7 +3,7 @@ import { StoreError } from "../base/errors.js";
 import { staleToken } from "../wasm/fence.js";
 import type { FencedMessage, FencedOutcome, FencedQuestion, FencedResponse } from "../generated/types.js";
 import { wasm } from "../wasm/module.js";
-import { firstMessage, run } from "../stores/converse.js";
+import { Resumable } from "../wasm/resumable.js";
 import type { CommitState } from "./caller.js";
 import type { Client } from "./clients.js";
 import { CommitUnknownError, FenceTimeoutError, about, messageOf } from "./errors.js";
@@ -112,8 +112,10 @@ export class Attempt {
   }
 
   #opening(): Opening | undefined {
-    const message = firstMessage("fenced_attempt", { ...this.#question, sendsOpening: true });
-    if (message?.kind !== "opening") return undefined;
+    const dialect = this.#startDialect(true);
+    const { value: message } = dialect.resume();
+    dialect.free();
+    if (message.kind !== "opening") return undefined;
 
     this.#owner.beforeStatement();
     return {
@@ -139,19 +141,20 @@ export class Attempt {
   }
 
   async #converse(transaction: unknown): Promise<Continuation> {
-    // `run` would turn it into a `StoreError`.
-    let thrown: Thrown | undefined;
-    const send = (message: FencedMessage) =>
-      this.#send(transaction, message).catch((error: unknown) => {
-        thrown = { error };
-        throw error;
-      });
+    const dialect = this.#startDialect(this.#opened !== undefined);
+    try {
+      let step = dialect.resume();
+      if (this.#opened) step = dialect.resume(this.#opened);
 
-    const question = { ...this.#question, sendsOpening: this.#opened !== undefined };
-    const outcome = await run("fenced_attempt", question, send, this.#opened).catch((error: unknown) => {
-      throw thrown ? thrown.error : error;
-    });
-    return this.#unlessFailed(outcome);
+      while (step.kind === "send") step = dialect.resume(await this.#send(transaction, step.value));
+      return this.#unlessFailed(step.value);
+    } finally {
+      dialect.free();
+    }
+  }
+
+  #startDialect(sendsOpening: boolean): Resumable<FencedMessage, FencedResponse, FencedOutcome> {
+    return new Resumable("new_fenced_attempt", { ...this.#question, sendsOpening });
   }
 
   async #send(transaction: unknown, message: FencedMessage): Promise<FencedResponse> {

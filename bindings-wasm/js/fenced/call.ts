@@ -51,7 +51,7 @@ export class Call {
     this.#idleTimeout = idleTimeout;
     this.#observer = observerOf?.(claims);
 
-    this.#enclosing = outer.filter((block) => claims.some(({ resource }) => block.fences.includes(resource)));
+    this.#enclosing = outer.filter((block) => claims.some(({ resource }) => block.fences.has(resource)));
     this.#queue = this.#enclosing.at(-1)?.inner ?? caller.queue;
     this.#place = {
       lock: claims[0]!.resource,
@@ -177,7 +177,7 @@ export class Call {
     this.#caller.blockBegan?.();
     this.#queue.beginBlock();
 
-    const fences = this.#claims.map(({ resource }) => resource);
+    const fences = new Set(this.#claims.map(({ resource }) => resource));
     const open = { caller: this.#caller, fences, pool, transaction: id, inner: new FencedQueue() };
     this.#result = await runInside(open, async () => settle(block(transaction), transaction));
   }

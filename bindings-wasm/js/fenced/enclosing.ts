@@ -8,7 +8,7 @@ import type { FencedQueue } from "./queue.js";
 export interface OpenBlock {
   readonly caller: Caller;
   /** The names of the fences that its transaction has locked. */
-  readonly fences: readonly string[];
+  readonly fences: ReadonlySet<string>;
   readonly pool: object;
   /** PostgreSQL's ID of its transaction. */
   readonly transaction: number;

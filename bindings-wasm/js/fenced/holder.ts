@@ -29,6 +29,7 @@ export class Holder implements Caller, LeaseTransactions {
   #open = 0;
   #committed = 0;
   #hasUnknownCommit = false;
+  #membersByName: Map<string, Parts> | undefined;
   #lastEnded: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #closedError: LeaseLostError | undefined;
@@ -69,6 +70,11 @@ export class Holder implements Caller, LeaseTransactions {
     return this.#parts[0]!.shared.store;
   }
 
+  member(name: string): Parts | undefined {
+    this.#membersByName ??= new Map(this.members.map((member) => [member.name, member]));
+    return this.#membersByName.get(name);
+  }
+
   check(): void {
     this.#lease.check();
     if (!this.#closing) return;
@@ -105,7 +111,7 @@ export class Holder implements Caller, LeaseTransactions {
 
   describe(error: LeaseLostError): void {
     if (!this.#errors.has(error)) this.#errors.set(error, error.message);
-    this.#updateErrors();
+    this.#update(error);
   }
 
   async close(failure?: unknown): Promise<void> {
@@ -135,10 +141,14 @@ export class Holder implements Caller, LeaseTransactions {
     return waitUntil(Math.min(...this.#parts.map(({ limitEnd }) => limitEnd)), event);
   }
 
-  /** A transaction that is open may still commit, so its outcome counts as unknown. */
   #updateErrors(): void {
+    for (const error of this.#errors.keys()) this.#update(error);
+  }
+
+  /** A transaction that is open may still commit, so its outcome counts as unknown. */
+  #update(error: LeaseLostError): void {
     const commitUnknown = this.#hasUnknownCommit || this.#open > 0;
-    for (const [error, plainMessage] of this.#errors) addFigures(error, plainMessage, this.#committed, commitUnknown);
+    addFigures(error, this.#errors.get(error)!, this.#committed, commitUnknown);
   }
 
   async #awaitOpen(): Promise<void> {

@@ -166,11 +166,11 @@ function isSeveral(names: unknown): boolean {
 function isNested({ name, limit }: LockMember, store: Store, { pool }: Client): boolean {
   let heldPermits = 0;
   for (const open of openBlocks()) {
-    const hasFence = open.pool === pool && open.fences.includes(name);
+    const hasFence = open.pool === pool && open.fences.has(name);
     if (hasFence && limit === undefined) return true;
 
     const { caller } = open;
-    const held = caller instanceof Holder && caller.store === store && caller.members.find((one) => one.name === name);
+    const held = caller instanceof Holder && caller.store === store && caller.member(name);
     if (!held) continue;
     if (limit === undefined || held.slot === undefined) return true;
     heldPermits++;
