@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { instanceTag } from "../base/instance-tag.js";
 import { whenAborted } from "../base/abort.js";
 import { toLeaseOptions, toLockName, toStore, toTiming, toValue } from "../lease/arguments.js";
 import { loadDeferredModules } from "./deferred-modules.js";
@@ -66,8 +67,8 @@ export class Election implements AsyncDisposable {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "Election";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "Election");
   }
 
   /**

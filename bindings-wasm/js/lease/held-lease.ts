@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { instanceTag } from "../base/instance-tag.js";
 import { Alarm } from "../runtime/alarm.js";
 import type { Driver, DriverEvent } from "./driver.js";
 import { LeaseLostError, TimeLimitError, abandonedError } from "../base/errors.js";
@@ -56,8 +57,8 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "HeldLease";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "HeldLease");
   }
 
   /**

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // The leases of readers, permits and multi-locks. Each is made of one or more ordinary leases.
+import { instanceTag } from "../base/instance-tag.js";
 import { whenAborted } from "../base/abort.js";
 import { printable } from "../base/errors.js";
 import type { ReadToken } from "../wasm/fence.js";
@@ -36,8 +37,8 @@ export abstract class LeaseGroup implements AsyncDisposable {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "LeaseGroup";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "LeaseGroup");
   }
 
   /** Aborts when the protected work must stop, as `HeldLease.signal` does. */
@@ -197,8 +198,8 @@ export class Holding {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "Holding";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "Holding");
   }
 
   /** The fencing token of the lock, or of a permit's slot. Throws a `TypeError` for a reader. */

@@ -1,4 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+import { instanceTag } from "../base/instance-tag.js";
 import { Acquirer } from "../waiting/acquirer.js";
 import { Acquisition } from "../lease/acquisition.js";
 import { hasPeriod, toLeaseOptions, toLockOptions, toMember, toMembers, toName, toStore } from "../lease/arguments.js";
@@ -117,8 +118,8 @@ export class LockManager implements AsyncDisposable {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "LockManager";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "LockManager");
   }
 
   get guarantees(): Guarantees {

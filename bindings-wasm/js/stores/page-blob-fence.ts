@@ -1,3 +1,4 @@
+import { instanceTag } from "../base/instance-tag.js";
 import { staleToken } from "../wasm/fence.js";
 import type { PageOffer } from "../generated/types.js";
 import type { Token } from "../base/vocabulary.js";
@@ -24,8 +25,8 @@ export class PageBlobFence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "PageBlobFence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "PageBlobFence");
   }
 
   /**

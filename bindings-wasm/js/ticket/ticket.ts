@@ -1,3 +1,4 @@
+import { instanceTag } from "../base/instance-tag.js";
 import { printable } from "../base/errors.js";
 import type { TicketContents } from "../generated/types.js";
 import { wasm } from "../wasm/module.js";
@@ -24,8 +25,8 @@ export class Ticket {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "Ticket";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "Ticket");
   }
 
   /** Returns the text to pass to another process. Keep it out of logs, URLs and command lines. */

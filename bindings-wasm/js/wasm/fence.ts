@@ -1,3 +1,4 @@
+import { instanceTag } from "../base/instance-tag.js";
 import { recogniseCopies } from "../base/errors.js";
 import type { FenceResult, FenceState, SharedFenceState } from "../generated/types.js";
 import { wasm } from "./module.js";
@@ -55,8 +56,8 @@ export class Fence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "Fence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "Fence");
   }
 
   /** The highest token seen. Store it with the data. */
@@ -102,8 +103,8 @@ export class SharedFence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "SharedFence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "SharedFence");
   }
 
   get highest(): Token | undefined {
@@ -150,8 +151,8 @@ export class FenceMap<Key> {
   constructor(readonly capacity: number) {}
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "FenceMap";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "FenceMap");
   }
 
   get size(): number {

@@ -1,3 +1,4 @@
+import { instanceTag } from "../base/instance-tag.js";
 import type { Bindings } from "../generated/glue.js";
 import type { DetachStep, LimitStep } from "../generated/types.js";
 import { type Instance, instance, retireIfTrapped, wasm } from "./module.js";
@@ -18,8 +19,8 @@ export abstract class Machine<Input, Output> {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "Machine";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "Machine");
   }
 
   /** Processes one input. `now` is the caller's clock reading, which must never go backwards. */

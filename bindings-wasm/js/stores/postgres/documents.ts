@@ -1,4 +1,5 @@
 // The fenced reads and writes of a document that pages edit. Each is one statement, so a paused server blocks nobody.
+import { instanceTag } from "../../base/instance-tag.js";
 import { OutOfOrderError, staleToken } from "../../wasm/fence.js";
 import type { Token } from "../../base/vocabulary.js";
 import { type PostgresClient, databaseOf, hasQuery } from "./database.js";
@@ -39,8 +40,8 @@ export class PostgresDocuments<Value = string> {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "PostgresDocuments";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "PostgresDocuments");
   }
 
   /** Returns the document for a viewer, and changes nothing. */

@@ -1,3 +1,4 @@
+import { instanceTag } from "../../base/instance-tag.js";
 import { type ReadToken, staleToken } from "../../wasm/fence.js";
 import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
@@ -16,8 +17,8 @@ export class PostgresFence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "PostgresFence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "PostgresFence");
   }
 
   /**

@@ -1,4 +1,5 @@
 // Cloudflare D1. The table is that of Tenure's SQLite store.
+import { instanceTag } from "../../base/instance-tag.js";
 import { staleToken } from "../../wasm/fence.js";
 import type { Closable } from "../../base/lifetime.js";
 import type { Store } from "../../base/store.js";
@@ -61,8 +62,8 @@ export class D1Fence<Statement extends D1Statement = D1Statement, Result = unkno
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "D1Fence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "D1Fence");
   }
 
   /** Raises the fence to a new holder's token. Call it before the first read. Throws `StaleTokenError`. */

@@ -1,4 +1,5 @@
 // Cloudflare R2. The objects are those of Tenure's S3 store.
+import { instanceTag } from "../../base/instance-tag.js";
 import { Fence } from "../../wasm/fence.js";
 import type { Closable } from "../../base/lifetime.js";
 import { isInstance } from "../../base/realms.js";
@@ -71,8 +72,8 @@ export class R2Fence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "R2Fence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "R2Fence");
   }
 
   /** Raises the fence to a new holder's token, and returns the data. Call it first. Throws `StaleTokenError`. */

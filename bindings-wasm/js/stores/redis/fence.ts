@@ -1,3 +1,4 @@
+import { instanceTag } from "../../base/instance-tag.js";
 import { askDirectly } from "../direct-request.js";
 import { type ReadToken, staleToken } from "../../wasm/fence.js";
 import { isInstance } from "../../base/realms.js";
@@ -24,8 +25,8 @@ export class RedisFence {
   }
 
   /** Keeps Vue from wrapping it in a proxy. @internal */
-  get [Symbol.toStringTag](): string {
-    return "RedisFence";
+  get [Symbol.toStringTag](): string | undefined {
+    return instanceTag(this, "RedisFence");
   }
 
   /** The full key that stores the highest token, for your own scripts. It is in the resource's hash slot. */
