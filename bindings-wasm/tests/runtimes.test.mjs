@@ -9,6 +9,8 @@ import { env } from "node:process";
 import { describe, test } from "node:test";
 import { promisify } from "node:util";
 
+import { startPostgres } from "./servers.mjs";
+
 const FILES = ["election", "endpoint", "failures", "fence", "locks", "vectors", "web-locks"].map(
   (name) => `./${name}.test.mjs`,
 );
@@ -40,4 +42,15 @@ describe("runtimes", { concurrency: true }, () => {
       assert.ok(Number(/(\d+) pass/.exec(output)?.[1]) >= 60, output);
     });
   }
+});
+
+test("Bun's own SQL is refused by name, also through Drizzle", { timeout: 120_000 }, async (t) => {
+  const { url } = await startPostgres();
+  const variables = { ...env, DO_NOT_TRACK: "1", BUN_RUNTIME_TRANSPILER_CACHE_PATH: "0" };
+  const options = { cwd: import.meta.dirname, env: variables, signal: t.signal };
+  const { stdout } = await promisify(execFile)(runtimes.Bun[0], ["--no-install", "./bun-sql.mjs", url], options);
+
+  const outcomes = Object.entries(JSON.parse(stdout));
+  assert.equal(outcomes.length, 16);
+  for (const [use, outcome] of outcomes) assert.match(outcome, /^TypeError: Bun's SQL .* pg\b/, `${use}: ${outcome}`);
 });

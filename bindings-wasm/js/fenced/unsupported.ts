@@ -1,4 +1,5 @@
 // Recognises the clients that look like supported ones, but cannot run a fenced transaction.
+import { refuseBunSql } from "../stores/postgres/bun-sql.js";
 
 /** Matches the name of a dialect, provider or adapter. An unknown one may be PostgreSQL under another name. @internal */
 export const OTHER_DATABASE = /mysql|maria|sqlite|mssql|sqlserver|oracle/i;
@@ -11,6 +12,7 @@ const NEON_HTTP =
 
 /** Throws a `TypeError` that says what to pass instead. @internal */
 export function refuseUnsupported(database: any): void {
+  refuseBunSql(database);
   if (isNeonFunction(database) || isNeonFunction(database?.$client)) throw new TypeError(NEON_HTTP);
   if (isForOtherDatabase(database)) throw new TypeError(POSTGRES_ONLY);
 }

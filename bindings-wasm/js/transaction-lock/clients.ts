@@ -2,6 +2,7 @@
 import { clientBelow, isMikroOrm } from "../fenced/orm-caches.js";
 import { OTHER_DATABASE, isForOtherDatabase } from "../fenced/unsupported.js";
 import { wasm } from "../wasm/module.js";
+import { refuseBunSql } from "../stores/postgres/bun-sql.js";
 import { isPgPool } from "../stores/postgres/pool.js";
 import { isPostgresJs } from "../stores/postgres/postgres-js.js";
 
@@ -25,6 +26,7 @@ export function unwrap(transaction: any): object {
 export function join(transaction: any): Joined {
   const has = (method: string) => typeof transaction?.[method] === "function";
 
+  refuseBunSql(transaction);
   if (isForOtherDatabase(transaction) || isMysqlPool(transaction)) {
     throw new TypeError(`${wasm().transaction_lock_other_database()} ${databaseNameOf(transaction)}`);
   }

@@ -5,6 +5,7 @@ import { type Call, onAbort } from "../../base/store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { type Server, addressOf } from "../server-address.js";
+import { refuseBunSql } from "./bun-sql.js";
 import { NoticeLog } from "./notices.js";
 import { PoolSender } from "./pool-sender.js";
 import { isPgPool } from "./pool.js";
@@ -61,6 +62,7 @@ export function hasQuery(client: unknown): client is PostgresClient {
 
 /** Returns the one `Database` of a client. @internal */
 export function databaseOf(client: PostgresClient | PostgresJs): Database {
+  refuseBunSql(client);
   if (!hasQuery(client) && !isPostgresJs(client)) {
     throw new TypeError(
       "expected new pg.Pool(…), the `sql` of postgres.js, or a PostgreSQL client with a query(text, values) method",
