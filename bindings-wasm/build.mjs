@@ -15,12 +15,13 @@ const folder = resolve(argv[3]);
 const modules = argv.slice(4);
 const read = (name) => readFile(join(folder, name), "utf8");
 process.chdir(import.meta.dirname);
+const { version } = JSON.parse(await readFile("package.json", "utf8"));
 
 /** The text of a file that provides the module `name` when it is imported. `load` evaluates to the compiled module. */
 const provider = (name, imports, load) => `import { createBindings } from "../glue/${name}.js";
 ${imports}
 
-provide(createBindings, () => ${load}, ${name === "tenure"});
+provide(createBindings, () => ${load}, "${name}");
 `;
 
 /**
@@ -41,6 +42,7 @@ const { types, functions } = declarations(await Promise.all(modules.map((name) =
 for (const built of ["dist", "js/generated"]) await rm(built, { recursive: true, force: true });
 for (const part of ["glue", "modules"]) await mkdir(`js/generated/${part}`, { recursive: true });
 await writeFile("js/generated/types.ts", types);
+await writeFile("js/generated/version.ts", `export const VERSION: string = "${version}";\n`);
 await writeFile("js/generated/glue.ts", bindingsType(functions));
 for (const name of modules) {
   const load = `compile(${JSON.stringify(encode(await readFile(join(folder, `${name}.wasm`))))})`;

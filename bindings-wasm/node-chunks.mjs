@@ -12,7 +12,10 @@ const CHUNKS = [
   [/^stores\/redis\//, "redis"],
   [/^(stores\/postgres|fenced)\//, "postgres"],
   [/^stores\/(azure|page-blob|etcd|durable-object\/|memory|url)/, "other-stores"],
-  [/^(base|runtime|wasm|lease|pool|waiting|sharing|manager|election)\/|^(stores\/[\w-]+|common)\.js$/, "locks"],
+  [
+    /^(base|runtime|wasm|lease|pool|waiting|sharing|manager|election)\/|^(stores\/[\w-]+|common|generated\/version)\.js$/,
+    "locks",
+  ],
 ];
 
 /** Writes the chunks for the files in dist/. `nodeModules` is the folder that has Rollup. */

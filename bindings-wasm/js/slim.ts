@@ -56,5 +56,5 @@ function withAllStores(): typeof Manager {
  */
 export function init(compiled: WebAssembly.Module): void {
   if (!isInstance(compiled, WebAssembly.Module)) throw new TypeError("init() takes a compiled WebAssembly.Module");
-  provide(createBindings, () => compiled, false);
+  provide(createBindings, () => compiled);
 }

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // What `close` ends: the waits, leases and observers of a manager or a store.
+import { VERSION } from "../generated/version.js";
 
 /** What every built-in store has besides the members of `Store`. */
 export interface Closable {
@@ -19,14 +20,17 @@ export interface Member {
   close(): Promise<void> | void;
 }
 
-/** It is registered, so that a manager finds it in a store from another build of the package. @internal */
+/** It is registered, so that a manager finds it in a store from any other copy of the package. @internal */
 export const LIFETIME = Symbol.for("tenure.lifetime");
+
+type Owner = { [LIFETIME]?: Lifetime } | undefined;
 
 /** A Worker's runtime cancels members without notice, so there only this many of the latest are kept. */
 const CAPACITY = "Cloudflare" in globalThis ? 1_024 : Infinity;
 
 /** @internal */
 export class Lifetime {
+  readonly version = VERSION;
   /** A manager's store. */
   readonly store: object | undefined;
   readonly #members = new Set<Member>();
@@ -67,9 +71,18 @@ export class Lifetime {
   }
 }
 
-/** A manager has one, and so has a built-in store. @internal */
+/** A manager has one, and so has a built-in store. Throws as `refuseOtherVersion` does. @internal */
 export function lifetimeOf(owner: object | undefined): Lifetime | undefined {
-  return (owner as { [LIFETIME]?: Lifetime } | undefined)?.[LIFETIME];
+  refuseOtherVersion(owner);
+  return (owner as Owner)?.[LIFETIME];
+}
+
+/** Throws a `TypeError` for a manager or a built-in store of another version, whose internals may differ. @internal */
+export function refuseOtherVersion(owner: unknown): void {
+  const lifetime = (owner as Owner)?.[LIFETIME];
+  if (lifetime && lifetime.version !== VERSION) {
+    throw new TypeError(`the store is from another version of Tenure than ${VERSION}: install only one`);
+  }
 }
 
 /** Adds `close` to a store. `disconnect` closes the connections that it has opened. @internal */

@@ -1,3 +1,4 @@
+import { sharedByCopies } from "./copies.js";
 import type { WaitStart } from "../generated/types.js";
 import type { Input, Instant, Request as LockRequest } from "./vocabulary.js";
 
@@ -22,7 +23,7 @@ export interface Caller {
 }
 
 /** Leads to a call's private fields from a proxy or a derived object. */
-const SELF = Symbol();
+const SELF: unique symbol = sharedByCopies("call", Symbol()) as never;
 
 /** The `Call` that a driver passes to a store. Its signals are created on first use. */
 export class PendingCall<Request> {
@@ -60,8 +61,12 @@ export class PendingCall<Request> {
 
   /** Returns the driver that made `call`, or the call that it was copied from. */
   static callerOf(call: object): Caller | undefined {
-    const original = (call as Partial<PendingCall<unknown>>)[SELF];
-    return original && original.#caller;
+    return (call as Partial<PendingCall<unknown>>)[SELF]?.caller;
+  }
+
+  /** Another copy of the package cannot read the private field. */
+  get caller(): Caller {
+    return this[SELF].#caller;
   }
 
   get respondBy(): Instant {

@@ -9,7 +9,7 @@ import type { Caller } from "./caller.js";
 import type { Client } from "./clients.js";
 import { type OpenBlock, runInside } from "./enclosing.js";
 import { FenceTimeoutError, NESTED, about } from "./errors.js";
-import { type Observer, observerOf } from "./observer.js";
+import { type Observer, fencedHook } from "./observer.js";
 import { refuseCachedReads } from "./orm-caches.js";
 import { FencedQueue, type Place } from "./queue.js";
 
@@ -49,7 +49,7 @@ export class Call {
     this.#claims = claims;
     this.#client = client;
     this.#idleTimeout = idleTimeout;
-    this.#observer = observerOf?.(claims);
+    this.#observer = fencedHook.observerOf?.(claims);
 
     this.#enclosing = outer.filter((block) => claims.some(({ resource }) => block.fences.has(resource)));
     this.#queue = this.#enclosing.at(-1)?.inner ?? caller.queue;

@@ -1,6 +1,7 @@
 // Tells which fenced blocks a call is inside. A runtime without `AsyncLocalStorage` reports none.
 import type { AsyncLocalStorage } from "node:async_hooks";
 
+import { sharedByCopies } from "../base/copies.js";
 import type { Caller } from "./caller.js";
 import type { FencedQueue } from "./queue.js";
 
@@ -16,20 +17,20 @@ export interface OpenBlock {
   readonly inner: FencedQueue;
 }
 
-/** From the outermost block to the innermost. It is created on first use, because it slows every promise down. */
-let context: AsyncLocalStorage<OpenBlock[]> | undefined;
+/** From the outermost block to the innermost. The context is created on first use: it slows every promise down. */
+const state = /* @__PURE__ */ sharedByCopies<{ context?: AsyncLocalStorage<OpenBlock[]> | undefined }>("blocks", {});
 
 /** A timer or task that a block has started keeps its context after the block's end. */
-const running = new WeakSet<OpenBlock>();
+const running = /* @__PURE__ */ sharedByCopies("runningBlocks", new WeakSet<OpenBlock>());
 
 /** Returns the blocks that the caller is inside, from the outermost to the innermost. @internal */
 export function openBlocks(): OpenBlock[] {
-  return context?.getStore()?.filter((block) => running.has(block)) ?? [];
+  return state.context?.getStore()?.filter((block) => running.has(block)) ?? [];
 }
 
 /** @internal */
 export async function runInside<T>(block: OpenBlock, work: () => Promise<T>): Promise<T> {
-  context ??= createContext();
+  const context = (state.context ??= createContext());
 
   running.add(block);
   try {

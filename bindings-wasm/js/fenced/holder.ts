@@ -3,7 +3,7 @@ import { derivedName } from "../wasm/access.js";
 import { LeaseLostError } from "../base/errors.js";
 import type { FenceOffer } from "../generated/types.js";
 import { type HeldLease, deferred } from "../lease/held-lease.js";
-import { LeaseGroup, type Parts, leasesOf } from "../lease/lease-group.js";
+import { type LeaseGroup, type Parts, leasesOf } from "../lease/lease-group.js";
 import { compareUtf8 } from "../sharing/members.js";
 import type { Store } from "../base/store.js";
 import { warnEachTime } from "../stores/self-check.js";
@@ -43,7 +43,8 @@ export class Holder implements Caller, LeaseTransactions {
 
   private constructor(lease: HeldLease | LeaseGroup) {
     this.#lease = lease;
-    this.members = lease instanceof LeaseGroup ? lease.members : [{ name: lease.name, exclusive: lease }];
+    // A group may be from another copy of the package.
+    this.members = "members" in lease ? lease.members : [{ name: lease.name, exclusive: lease }];
     this.#parts = leasesOf(this.members);
 
     for (const one of [lease, ...this.#parts]) {

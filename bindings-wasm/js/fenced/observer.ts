@@ -1,4 +1,5 @@
 // Lets `tenure/testing` follow the steps of a fenced call.
+import { sharedByCopies } from "../base/copies.js";
 import type { FenceOffer, Stage } from "../generated/types.js";
 import type { Client } from "./clients.js";
 
@@ -12,10 +13,8 @@ export interface Observer {
   ended(): void;
 }
 
-/** Returns the observer for a call with these claims, if it has one. @internal */
-export let observerOf: ((claims: readonly FenceOffer[]) => Observer | undefined) | undefined;
+/** Returns the observer for a call with these claims, if it has one. */
+type ObserverOf = (claims: readonly FenceOffer[]) => Observer | undefined;
 
 /** @internal */
-export function observeFenced(provider: typeof observerOf): void {
-  observerOf = provider;
-}
+export const fencedHook = /* @__PURE__ */ sharedByCopies<{ observerOf?: ObserverOf }>("fencedHook", {});

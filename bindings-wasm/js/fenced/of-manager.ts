@@ -10,7 +10,7 @@ import type { LockMember, RequestOptions } from "../base/options.js";
 import type { Store } from "../base/store.js";
 import { REQUEST_OPTIONS } from "../base/unknown-options.js";
 import type { Micros } from "../base/vocabulary.js";
-import { onWork } from "../base/work-hook.js";
+import { workHook } from "../base/work-hook.js";
 import { type Block, type Settings, toArguments, toSettings } from "./arguments.js";
 import { Call } from "./call.js";
 import type { Client } from "./clients.js";
@@ -93,7 +93,7 @@ class SoleTransaction {
   async #commit(block: Block): Promise<unknown> {
     const call = new Call(this.#holder, this.#settings, openBlocks());
     const running = call.run((transaction) => block(transaction, this.#lease));
-    onWork?.(running);
+    workHook.onWork?.(running);
 
     await this.#holder.untilLimit(Promise.race([running, this.#lease.lost()]));
     if (call.hasBlockBegun) await this.#holder.untilLimit(running);

@@ -1,4 +1,5 @@
 // `fenced` with a token that was received, and no lease.
+import { sharedByCopies } from "../base/copies.js";
 import { Fence } from "../wasm/fence.js";
 import { checkResource } from "../stores/resource.js";
 import { warnEachTime } from "../stores/self-check.js";
@@ -18,7 +19,7 @@ const DEFAULT_TIMEOUT: Micros = 60_000_000;
 const WORKER_CAPACITY = 1_024;
 
 /** The queue of each name that has a call. */
-const queues = new Map<string, FencedQueue>();
+const queues = /* @__PURE__ */ sharedByCopies("fencedQueues", new Map<string, FencedQueue>());
 
 /**
  * Like `HeldLease.fenced`, for a service that has received the lock's name and a token, as in a request or a `Ticket`.

@@ -2,6 +2,7 @@
 //
 // When the server ends a session, a `pg` client emits `error`. A pool does not listen while the client is checked out,
 // so without a listener of ours, that would end the process.
+import { sharedByCopies } from "../base/copies.js";
 import type { FencedStatement } from "../generated/types.js";
 import { type PostgresClient, databaseOf } from "../stores/postgres/database.js";
 import { openBlocks } from "./enclosing.js";
@@ -46,7 +47,7 @@ const FAILURES = new Set(["errorMessage", "error", "end"]);
 const IDLE = "I";
 
 /** The clients on which a fenced transaction is in progress. Its `BEGIN` may not have been answered yet. */
-const taken = new WeakSet<PgClient>();
+const taken = /* @__PURE__ */ sharedByCopies("takenClients", new WeakSet<PgClient>());
 
 /** What was found behind each connection of Kysely, so that a client is asked only once. */
 const connections = new WeakMap<KyselyConnection, PgConnection | undefined>();

@@ -111,7 +111,7 @@ export class HeldLease implements AsyncDisposable {
     block: FencedBlock<Database, T>,
   ): Promise<T>;
   fenced(...args: unknown[]): Promise<unknown> {
-    return fencedMethods.ofLease(this, args);
+    return fencedMethods().ofLease(this, args);
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */

@@ -1,4 +1,5 @@
 // Connects the methods `fenced` to their implementation, which only the entry points with PostgreSQL contain.
+import { sharedByCopies } from "../base/copies.js";
 import type { LeaseLostError } from "../base/errors.js";
 
 /** @internal */
@@ -18,12 +19,16 @@ export interface LeaseTransactions {
   close(failure?: unknown): Promise<void>;
 }
 
-/** @internal */
-export let fencedMethods: FencedMethods = { ofLease: refuse, ofManager: refuse };
+const provided = sharedByCopies<{ methods?: FencedMethods }>("fenced", {});
 
 /** @internal */
+export function fencedMethods(): FencedMethods {
+  return provided.methods ?? { ofLease: refuse, ofManager: refuse };
+}
+
+/** The first copy of the package that calls this serves all, so that they have one class `Holder`. @internal */
 export function provideFenced(methods: FencedMethods): void {
-  fencedMethods = methods;
+  provided.methods ??= methods;
 }
 
 async function refuse(): Promise<never> {

@@ -64,7 +64,7 @@ export abstract class LeaseGroup implements AsyncDisposable {
     block: FencedBlock<Database, T>,
   ): Promise<T>;
   fenced(...args: unknown[]): Promise<unknown> {
-    return fencedMethods.ofLease(this, args);
+    return fencedMethods().ofLease(this, args);
   }
 
   /** Returns a promise that rejects with `LeaseLostError` when anything is lost, and never resolves. */

@@ -243,7 +243,7 @@ export class LockManager implements AsyncDisposable {
     block: FencedLockBlock<Database, MultiLease, T>,
   ): Promise<T>;
   fenced(...args: unknown[]): Promise<unknown> {
-    return fencedMethods.ofManager(this, args);
+    return fencedMethods().ofManager(this, args);
   }
 
   /**

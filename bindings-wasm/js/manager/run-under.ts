@@ -2,7 +2,7 @@
 import type { HeldLease } from "../lease/held-lease.js";
 import { LeaseGroup } from "../lease/lease-group.js";
 import type { Turn } from "./period.js";
-import { onWork } from "../base/work-hook.js";
+import { workHook } from "../base/work-hook.js";
 
 /** Calling a generator function runs nothing, so its body would run without the lock. @internal */
 export function refuseGenerator(callback: object): void {
@@ -23,7 +23,7 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup, T>(
     lease.throwIfLost();
     const returned = callback(lease);
     if (Object(returned) === returned) running = Promise.resolve(returned);
-    if (running) onWork?.(running);
+    if (running) workHook.onWork?.(running);
     if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
     result = await (running ? Promise.race([running, lease.lost()]) : returned);
     if (lease.transactions) await lease.transactions.close();

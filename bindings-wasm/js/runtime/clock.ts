@@ -3,6 +3,7 @@
 // In Cloudflare Workers it can lag. After a computation, the runtime may advance its clocks only as far as the next
 // timer, and a lease always has one within a second. They catch up a second at a time, and I/O that completes meanwhile
 // sees an early time.
+import { sharedByCopies } from "../base/copies.js";
 import type { Instant } from "../base/vocabulary.js";
 
 /** How far the readings of the two clocks may differ by chance, in milliseconds. */
@@ -65,8 +66,11 @@ class Source {
 }
 
 /** The clock of all drivers. The monotonic clock as it was at load time goes on while fake timers stop the others. */
-export const clock = new Clock(
-  () => performance.now(),
-  () => Date.now(),
-  performance.now.bind(performance),
+export const clock = sharedByCopies(
+  "clock",
+  new Clock(
+    () => performance.now(),
+    () => Date.now(),
+    performance.now.bind(performance),
+  ),
 );

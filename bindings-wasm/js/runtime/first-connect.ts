@@ -1,5 +1,6 @@
 // A store connects at its first request, and that can take longer than a request may. A caller that makes only one
 // attempt would then never succeed in a new process, so it repeats the attempt until the connect timeout.
+import { sharedByCopies } from "../base/copies.js";
 import { whenAborted } from "../base/abort.js";
 import { clock } from "./clock.js";
 import { LeaseDeniedError, StoreError } from "../base/errors.js";
@@ -8,7 +9,7 @@ import { LeaseDeniedError, StoreError } from "../base/errors.js";
 const MARGIN = 100;
 
 /** The connect timeout of the store, by the error of a request that gave up waiting for its first connect. */
-const connectTimeouts = new WeakMap<object, number>();
+const connectTimeouts = /* @__PURE__ */ sharedByCopies("connectTimeouts", new WeakMap<object, number>());
 
 /** Passes on `waiting`, a request's wait for its store's first connect, which fails when `signal` aborts. */
 export function duringFirstConnect<T>(waiting: Promise<T>, signal: AbortSignal, connectTimeout: number): Promise<T> {

@@ -1,4 +1,5 @@
 // Checks a store's settings before it is used. The dialects in the module make the judgement.
+import { sharedByCopies } from "../base/copies.js";
 import { whenAborted } from "../base/abort.js";
 import { StoreError, recogniseCopies } from "../base/errors.js";
 import { duringFirstConnect } from "../runtime/first-connect.js";
@@ -29,18 +30,18 @@ export function warner({ onWarning }: StoreOptions): Warn {
   };
 }
 
-/** Returns whether `tenure/testing` has caused a warning on purpose. */
-let isPlanned: ((message: string) => boolean) | undefined;
+/** `isPlanned` returns whether `tenure/testing` has caused a warning on purpose. */
+const hook = /* @__PURE__ */ sharedByCopies<{ isPlanned?: (message: string) => boolean }>("warningHook", {});
 
 /** Keeps the warnings that pass `test` from the console. @internal */
-export function hideWarnings(test: typeof isPlanned): void {
-  isPlanned = test;
+export function hideWarnings(test: (message: string) => boolean): void {
+  hook.isPlanned = test;
 }
 
 /** Reports an event, which unlike a setting is worth a warning each time. */
 export function warnEachTime({ onWarning }: StoreOptions, message: string): void {
   if (onWarning) onWarning(message);
-  else if (!isPlanned?.(message)) console.warn(`tenure: ${message}`);
+  else if (!hook.isPlanned?.(message)) console.warn(`tenure: ${message}`);
 }
 
 /** Returns the `warner` of a new store, after warning about options other than `onWarning` and the `known` ones. */

@@ -1,5 +1,6 @@
 // Carries out the actions of an exploration. The dialect chooses the schedules.
-import { observeFenced } from "../fenced/observer.js";
+import { sharedByCopies } from "../base/copies.js";
+import { fencedHook } from "../fenced/observer.js";
 import type { ExplorationAction, FenceOffer } from "../generated/types.js";
 import { wasm } from "../wasm/module.js";
 import { memory } from "../stores/memory.js";
@@ -16,7 +17,7 @@ const OPTIONAL_FUNCTIONS = ["rival", "isBlocked"];
 const SETTINGS = ["database", "blockedAfter", "replay", "maxSchedules", "timeout"];
 
 /** The director of each side, because several explorations may run at once. */
-const directors = new WeakMap<Side, Director>();
+const directors = sharedByCopies("directors", new WeakMap<Side, Director>());
 
 // The test may replace these with fake ones later.
 const { setTimeout, clearTimeout } = globalThis;
@@ -41,7 +42,7 @@ export async function explorePauses<T, R = T>(options: ExploreOptions<T, R>): Pr
     hasDatabase: database !== undefined,
   });
 
-  observeFenced(observerOf);
+  fencedHook.observerOf = observerOf;
   hideWarnings(isPlannedLoss);
 
   try {

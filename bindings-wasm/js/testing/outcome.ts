@@ -1,5 +1,5 @@
 // Tells the errors that a pause may cause from those that fail a test.
-import { LeaseLostError } from "../base/errors.js";
+import { LeaseLostError, recogniseCopies } from "../base/errors.js";
 import { StaleTokenError } from "../wasm/fence.js";
 import { sqlStateOf } from "../stores/postgres/sqlstate.js";
 import { FenceTimeoutError } from "../fenced/errors.js";
@@ -25,6 +25,8 @@ export class ExplorationError extends Error {
     super(message, options);
   }
 }
+
+recogniseCopies({ ExplorationError });
 
 /** Returns the kind of outcome that `error` is or wraps, if any. @internal */
 export function kindOf(error: unknown): ErrorKind | undefined {

@@ -1,6 +1,8 @@
 // The statement of a fenced call that is being sent, which a timeline names instead of its SQL.
 import { AsyncLocalStorage } from "node:async_hooks";
 
+import { sharedByCopies } from "../base/copies.js";
+
 /** @internal */
 export interface OwnStatement {
   /** Returns a checkpoint's `label` with a description instead of the SQL, or `undefined` if it has no SQL. */
@@ -13,7 +15,7 @@ export interface OwnStatement {
 }
 
 /** @internal */
-export const beingSent = new AsyncLocalStorage<OwnStatement | undefined>();
+export const beingSent = sharedByCopies("ownStatement", new AsyncLocalStorage<OwnStatement | undefined>());
 
 /** Returns the part of `label` before a statement that begins with `word`, if it has one. @internal */
 export function textBefore(word: string, label: string): string | undefined {

@@ -1,10 +1,11 @@
 // One side in one run, and the points at which it can be paused.
 import { AsyncLocalStorage } from "node:async_hooks";
 
+import { sharedByCopies } from "../base/copies.js";
 import type { Bindings } from "../generated/glue.js";
 import type { Ending, SideEvent } from "../generated/types.js";
 import type { Store } from "../base/store.js";
-import { watchWork } from "../base/work-hook.js";
+import { workHook } from "../base/work-hook.js";
 import { describeError, describeValue, kindOf } from "./outcome.js";
 import { beingSent } from "./own-statement.js";
 import { type OnGrant, SideStore } from "./side-store.js";
@@ -18,7 +19,7 @@ export interface Thrown {
   readonly cause: unknown;
 }
 
-const current = new AsyncLocalStorage<Side | undefined>();
+const current = sharedByCopies("side", new AsyncLocalStorage<Side | undefined>());
 
 /**
  * Marks a point at which `explorePauses` pauses the calling function. Await it.
@@ -70,10 +71,7 @@ export class Side {
   }
 
   start(work: (store: Store) => unknown): void {
-    watchWork((callback) => {
-      const side = current.getStore();
-      if (side) side.#track(callback);
-    });
+    workHook.onWork = (callback) => current.getStore()?.track(callback);
     void current.run(this, () => this.#run(work));
   }
 
@@ -121,7 +119,8 @@ export class Side {
     }
   }
 
-  #track(callback: Promise<unknown>): void {
+  /** Another copy of the package may call this. */
+  track(callback: Promise<unknown>): void {
     // An earlier error has reached the function, which may have handled it.
     const onError = (error: unknown) => {
       if (this.#hasSettled) this.#noteIfUnexpected(error);

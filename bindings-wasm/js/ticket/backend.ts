@@ -1,4 +1,5 @@
 // What tickets need from each kind of store.
+import { refuseOtherVersion } from "../base/lifetime.js";
 import { entropy } from "../runtime/entropy.js";
 import type { Detached, TicketScope } from "../generated/types.js";
 import type { Store } from "../base/store.js";
@@ -18,6 +19,8 @@ const postgresScopes = new WeakMap<Database, TicketScope>();
 
 export function backendOf(store: Store): Backend {
   if (typeof store?.ask !== "function") throw new TypeError("expected a store, such as redis(url), or a LockManager");
+  refuseOtherVersion(store);
+
   const { redis, postgres, memory } = store.backend ?? {};
   if (redis) return onRedis(redis as RedisServer);
   if (postgres) return onPostgres(postgres as Database);

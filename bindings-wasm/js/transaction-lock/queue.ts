@@ -1,4 +1,5 @@
 // Runs the calls on one transaction in order, because their statements share settings.
+import { sharedByCopies } from "../base/copies.js";
 import { Alarm } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import type { Instant } from "../base/vocabulary.js";
@@ -9,7 +10,7 @@ export interface Call {
   readonly signal: AbortSignal | undefined;
 }
 
-const queues = new WeakMap<object, CallQueue>();
+const queues = sharedByCopies("transactionQueues", new WeakMap<object, CallQueue>());
 
 /** @internal */
 export function queueOf(transaction: object): CallQueue {

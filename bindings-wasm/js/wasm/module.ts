@@ -1,4 +1,5 @@
 // The WebAssembly modules and their instances. Each entry point provides the modules that it needs.
+import { sharedByCopies } from "../base/copies.js";
 import { StoreError } from "../base/errors.js";
 import type { Bindings } from "../generated/glue.js";
 import { createHost } from "./host.js";
@@ -19,20 +20,23 @@ export interface Instance {
 }
 
 interface Source {
+  readonly name: string | undefined;
   readonly createBindings: (host: object) => Bindings;
   readonly load: () => WebAssembly.Module;
   compiled?: WebAssembly.Module;
   current?: Instance | undefined;
 }
 
-const sources: Source[] = [];
+const sources = sharedByCopies<Source[]>("sources", []);
 
 /** The first source that has each function. */
-const owners = new Map<keyof Bindings, Source>();
+const owners = sharedByCopies("owners", new Map<keyof Bindings, Source>());
 
-/** Adds a module, which is loaded on first use. One that `isComplete` makes the modules of single stores unnecessary. */
-export function provide(createBindings: Source["createBindings"], load: Source["load"], isComplete: boolean): void {
-  sources.splice(isComplete ? 0 : sources.length, 0, { createBindings, load });
+/** Adds a module, which is loaded on first use. The module `tenure` makes those of single stores unnecessary. */
+export function provide(createBindings: Source["createBindings"], load: Source["load"], name?: string): void {
+  if (name && sources.some((source) => source.name === name)) return;
+
+  sources.splice(name === "tenure" ? 0 : sources.length, 0, { name, createBindings, load });
   owners.clear();
 }
 

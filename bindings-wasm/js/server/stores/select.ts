@@ -1,4 +1,5 @@
 // Which stores the endpoint serves.
+import { refuseOtherVersion } from "../../base/lifetime.js";
 import type { Store } from "../../base/store.js";
 import type { ObjectBackend } from "../../stores/durable-object/store.js";
 import type { MemoryBackend } from "../../stores/memory.js";
@@ -15,6 +16,8 @@ const SUPPORTED = "redis(), postgres(), durableObject() or memory()";
 /** Throws if the endpoint cannot serve `store`. */
 export function selectBackend(store: Store): Backend {
   if (typeof store?.ask !== "function") throw new TypeError(`lockEndpoint() takes a store from ${SUPPORTED}`);
+  refuseOtherVersion(store);
+
   const { redis, postgres, check, durableObject, memory } = store.backend ?? {};
   if (redis && store.waiting === "queue") throw unsupported("Redis with queue=fair", "a store without that option");
   if (redis) return onRedis(redis as RedisServer);

@@ -1,10 +1,11 @@
+import { sharedByCopies } from "../../base/copies.js";
 import { Fence } from "../../wasm/fence.js";
 import type { Token } from "../../base/vocabulary.js";
 import { checkResource } from "../resource.js";
 import type { ObjectStorage } from "./object.js";
 
 /** The last operation on each fence of a storage, while one is running. */
-const running = new WeakMap<object, Map<string, Promise<unknown>>>();
+const running = /* @__PURE__ */ sharedByCopies("objectFences", new WeakMap<object, Map<string, Promise<unknown>>>());
 
 /**
  * Fences writes to the storage of your own Durable Object. The highest token is stored with the data. Its key is

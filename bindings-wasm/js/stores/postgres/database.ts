@@ -1,4 +1,5 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
+import { sharedByCopies } from "../../base/copies.js";
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../base/errors.js";
 import { type Call, onAbort } from "../../base/store.js";
@@ -53,7 +54,7 @@ const KINDS = {
   unreachable: /^(08|57P0|25006)/,
 };
 
-const databases = new WeakMap<object, Database>();
+const databases = /* @__PURE__ */ sharedByCopies("databases", new WeakMap<object, Database>());
 
 /** A pool may be behind a `Proxy` that only intercepts reads. @internal */
 export function hasQuery(client: unknown): client is PostgresClient {

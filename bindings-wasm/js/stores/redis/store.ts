@@ -1,4 +1,4 @@
-import { type Closable, closable } from "../../base/lifetime.js";
+import { type Closable, closable, refuseOtherVersion } from "../../base/lifetime.js";
 import { wasm } from "../../wasm/module.js";
 import type { Permits, Sharing, Store } from "../../base/store.js";
 import { setPace } from "../fast-pollers.js";
@@ -49,6 +49,7 @@ export function redis(target: string | URL | RedisClient, options: RedisOptions 
 
 /** Returns the server of a store from `redis()`, or opens a URL or a client. @internal */
 export function serverOf(target: Store | RedisClient | string): RedisServer {
+  refuseOtherVersion(target);
   return ((target as Store)?.backend?.redis as RedisServer | undefined) ?? openRedis(target as RedisClient, {}, false);
 }
 
