@@ -137,7 +137,7 @@ test("operators' requests, tickets and the endpoint take a store of the other co
   assert.equal(await release(store, await detach(lease)), true);
 
   const { http } = await import("tenure/http");
-  const endpoint = lockEndpoint(store, { authorize: () => true });
+  const endpoint = lockEndpoint(store, { authorize: () => ({ id: "alice", name: "Alice" }) });
   const fetch = (address, options) => endpoint(new Request(address, options));
   const remote = closing(t, new first.LockManager(http("http://127.0.0.1/locks", { fetch })));
   assert.equal(await remote.request("moved", (next) => next.name), "moved");
@@ -190,7 +190,7 @@ describe("a copy of another version", () => {
       () => new first.LockManager(store),
       () => new first.Election(store, "office"),
       () => new first.RedisFence(store, "a"),
-      () => lockEndpoint(store, { authorize: () => true }),
+      () => lockEndpoint(store, { authorize: () => ({ id: "alice", name: "Alice" }) }),
       () => status(store, "a"),
       () => detach(lease),
     ];
