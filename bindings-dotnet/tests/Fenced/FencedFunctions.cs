@@ -97,6 +97,16 @@ internal static class FencedFunctions
     }
 
     [DatabaseTest(Postgres)]
+    private static async Task TheStateOfAnErrorIsReadWithoutReflection(Bank bank)
+    {
+        await ThrowsAsync<TrimmedError>(() => bank.Lock.FencedAsync(Retrying(bank), (_, _, _) =>
+        {
+            bank.Pool.AfterCommit = () => throw new TrimmedError();
+            return Task.CompletedTask;
+        }));
+    }
+
+    [DatabaseTest(Postgres)]
     private static async Task AFunctionThatDoesNotAwaitOrCommitIsRefused(Bank bank)
     {
         var idle = new TransactionFunctions<DbTransaction>(bank.Kind, (_, _, _) => Task.CompletedTask, QueryAsync);
@@ -159,5 +169,16 @@ internal static class FencedFunctions
         {
             throw new InvalidOperationException("A mapper wraps the provider's errors.", error);
         }
+    }
+
+    private class UniqueViolation : DbException
+    {
+        public override string SqlState => "23505";
+    }
+
+    /// <summary>Reflection cannot read its state, as after trimming.</summary>
+    private sealed class TrimmedError : UniqueViolation
+    {
+        public new string SqlState => throw new MissingMethodException(GetType().Name, nameof(SqlState));
     }
 }

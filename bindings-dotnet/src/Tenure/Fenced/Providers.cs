@@ -46,7 +46,7 @@ internal static class Providers
         {
             var code = kind switch
             {
-                DatabaseKind.Postgres => Property(error, "SqlState"),
+                DatabaseKind.Postgres => SqlStateOf(error),
                 DatabaseKind.MySql => Property(error, "Number"),
                 _ => error is DbException || KindOf(error.GetType()) == kind ? error.Message : null,
             };
@@ -80,7 +80,14 @@ internal static class Providers
 
     private static bool Mentions(Exception error, string word) => error.Message.Contains(word, StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>A provider that is built for .NET Standard hides <see cref="DbException.SqlState"/>, so a name can occur twice.</summary>
+    /// <summary>
+    /// Trimming can remove a property that only reflection reads. That is still needed for a provider that is built for .NET
+    /// Standard, which hides <see cref="DbException.SqlState"/>.
+    /// </summary>
+    private static string? SqlStateOf(Exception error) =>
+        error is DbException { SqlState: { Length: > 0 } state } ? state : Property(error, "SqlState");
+
+    /// <summary>A name occurs twice if one property hides another.</summary>
     private static string? Property(Exception error, string name) => error.GetType().GetProperties()
         .Where(property => property.Name == name)
         .Select(property => Convert.ToString(property.GetValue(error), CultureInfo.InvariantCulture))
