@@ -18,10 +18,8 @@ internal sealed class LogForwarder : IDisposable
             .Where(level => logger.IsEnabled(Convert(level)) || requests.IsEnabled(Convert(level)));
         subscription = TenureLog.Subscribe(enabled.DefaultIfEmpty(TenureLogLevel.Error).Max(), record =>
         {
-            // Structured loggers take the fields from a state of this type.
-            var fields = record.Fields.Select(field => KeyValuePair.Create(field.Key, (object?)field.Value)).ToList();
             var category = record.Message == RequestEnded ? requests : logger;
-            category.Log(Convert(record.Level), default, fields, null, (_, _) => record.ToString());
+            category.Log(Convert(record.Level), default, new LogState(record), null, (state, _) => state.ToString());
         });
     }
 
