@@ -2,7 +2,7 @@
 //!
 //! JavaScript does the I/O and the module keeps no state between calls. So each call replays the
 //! operation from its start with all responses so far, and stops at the first message that has
-//! none. An operation must therefore be deterministic.
+//! none. An operation must therefore be deterministic, and short: see `resumable.rs` otherwise.
 //!
 //! The *step* is one JavaScript object whose fields are the *question* (the operation's argument),
 //! the responses and the outcome. It is open during the call, so the functions of [`host`] read and
