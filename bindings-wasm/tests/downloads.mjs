@@ -72,3 +72,10 @@ if (argv[1] === fileURLToPath(import.meta.url)) {
     console.log(`| \`${entry}\` | ${await size(program, "page")} | ${await size(program, "Worker")} |`);
   }
 }
+
+/** Returns a bundle's code as if it were alone in its process: it shares no modules with other copies of the package. */
+export function isolated(code) {
+  return Buffer.from(code)
+    .toString()
+    .replace("`tenure@", () => `\`${crypto.randomUUID()}@`);
+}

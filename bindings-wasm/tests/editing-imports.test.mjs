@@ -7,7 +7,7 @@ import { renderToString } from "react-dom/server";
 import { editingDraft, editingTurn, editorList, http } from "tenure/http";
 
 import { sleep } from "./behaviour/helpers.mjs";
-import { bundle } from "./downloads.mjs";
+import { bundle, isolated } from "./downloads.mjs";
 
 test("a bundle has only the editing code that it imports", async () => {
   async function filesOf(names) {
@@ -40,7 +40,9 @@ test("rendering on a server sends nothing, also if it subscribes briefly as Svel
 
 test("a content security policy that refuses only the instantiation, as in WebKit, is named with the remedy", async (t) => {
   const { files } = await bundle('export { Fence } from "tenure/http";', "page");
-  const { Fence } = await import(`data:text/javascript;base64,${Buffer.from(files[0].contents).toString("base64")}`);
+  const { Fence } = await import(
+    `data:text/javascript;base64,${Buffer.from(isolated(files[0].contents)).toString("base64")}`
+  );
   t.mock.method(WebAssembly, "Instance", function () {
     throw new WebAssembly.CompileError("Refused to create a WebAssembly object because 'unsafe-eval' is not allowed");
   });

@@ -12,7 +12,7 @@ import { WAKE_UP, cases } from "./behaviour/cases.mjs";
 import { NONCE, authorize, endpointCases, post, throughEndpoint } from "./behaviour/endpoint.mjs";
 import { quiet, until } from "./behaviour/helpers.mjs";
 import { takeOverCases } from "./behaviour/take-over.mjs";
-import { bundle } from "./downloads.mjs";
+import { bundle, isolated } from "./downloads.mjs";
 import { freePort, startPostgres, startRedis } from "./servers.mjs";
 import { serve } from "./workerd.mjs";
 
@@ -76,7 +76,9 @@ test("a PostgreSQL standby verifies nothing", limit, async () => {
 test("the endpoint holds elections with only one store's entry point", limit, async () => {
   for (const [name, target] of Object.entries({ redis: server.url, postgres: pool })) {
     const { files } = await bundle(`export * from "tenure/server"; export { ${name} } from "tenure/${name}";`, "page");
-    const alone = await import(`data:text/javascript;base64,${Buffer.from(files[0].contents).toString("base64")}`);
+    const alone = await import(
+      `data:text/javascript;base64,${Buffer.from(isolated(files[0].contents)).toString("base64")}`
+    );
     const endpoint = alone.lockEndpoint(alone[name](target, quiet), { authorize });
     const { token } = await post(endpoint, "alice", { ...acquire, name });
     await post(endpoint, "alice", { name, kind: "publish", nonce: NONCE, token, edition: 1, value: "Alice" });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import pg from "pg";
 
 import { quiet } from "./behaviour/helpers.mjs";
-import { STORES, bundle, using } from "./downloads.mjs";
+import { STORES, bundle, isolated, using } from "./downloads.mjs";
 import { startPostgres, startRedis } from "./servers.mjs";
 
 const once = { ifAvailable: true };
@@ -17,7 +17,7 @@ const [etcdUrl, redisUrl] = [`http://127.0.0.1:${env.TENURE_ETCD}`, `redis://127
 /** Loads a bundle, which shares no code and no module with another. */
 async function load(program) {
   const { files } = await bundle(program, "page");
-  return import(`data:text/javascript;base64,${Buffer.from(files[0].contents).toString("base64")}`);
+  return import(`data:text/javascript;base64,${Buffer.from(isolated(files[0].contents)).toString("base64")}`);
 }
 
 /** For each kind of store: its source files, a text in its WebAssembly, and the entry points that may have them. */

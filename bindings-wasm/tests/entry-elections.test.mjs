@@ -14,7 +14,7 @@ import { build as vite } from "vite";
 
 import { azurite } from "./azurite.mjs";
 import { quiet } from "./behaviour/helpers.mjs";
-import { STORES, bundle, using } from "./downloads.mjs";
+import { STORES, bundle, isolated, using } from "./downloads.mjs";
 import { EXPECTED, elect } from "./pages/entry-election.js";
 import { startPostgres, startRedis } from "./servers.mjs";
 import { serve } from "./workerd.mjs";
@@ -94,7 +94,7 @@ async function bundleChunks(program) {
 }
 
 /** Loads a bundle, which shares no code and no module with another. */
-const load = ({ code }) => import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
+const load = ({ code }) => import(`data:text/javascript;base64,${Buffer.from(isolated(code)).toString("base64")}`);
 
 const modulesIn = (files, pattern) => files.flatMap((file) => pattern.exec(file)?.[1] ?? []).toSorted();
 

@@ -9,6 +9,12 @@ session.connect();
 session.post("Profiler.enable");
 session.post("Profiler.startPreciseCoverage", { callCount: true });
 
+// A held lease wakes every second, which would add more work on a slower machine. Such timers are put off while counting.
+const { setTimeout: setRealTimeout } = globalThis;
+let isCounting = false;
+globalThis.setTimeout = (callback, delay, ...values) =>
+  isCounting && delay >= 100 ? setRealTimeout(callback, 1e9).unref() : setRealTimeout(callback, delay, ...values);
+
 const { fenced } = await import("tenure");
 const { lockTransaction } = await import("tenure/transaction");
 const { CLIENTS, openClient } = await import("./fenced/clients.mjs");
@@ -32,7 +38,8 @@ let usedNames = 0;
 async function callsForEachName(count, action) {
   const names = Array.from({ length: count }, () => `name ${usedNames++}`);
   takeCalls();
-  await action(names);
+  isCounting = true;
+  await action(names).finally(() => (isCounting = false));
   return takeCalls() / count;
 }
 

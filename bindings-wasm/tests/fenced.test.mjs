@@ -15,7 +15,7 @@ import { LockManager, memory, postgres } from "tenure";
 import { Election } from "tenure/election";
 
 import { quiet } from "./behaviour/helpers.mjs";
-import { bundle, examples } from "./downloads.mjs";
+import { bundle, isolated, examples } from "./downloads.mjs";
 import { describeFenced } from "./fenced/cases.mjs";
 import { CLIENTS, openClient, poolOf } from "./fenced/clients.mjs";
 import { admin, counter, never, otherUrl, url } from "./fenced/database.mjs";
@@ -222,7 +222,9 @@ test("a bundle of another store has the call only with tenure/postgres", limit, 
   const [pool, program] = [open(t), 'export { LockManager, memory } from "tenure/memory";'];
   const fencedIn = async (text) => {
     const { files } = await bundle(text, "page");
-    const entry = await import(`data:text/javascript;base64,${Buffer.from(files[0].contents).toString("base64")}`);
+    const entry = await import(
+      `data:text/javascript;base64,${Buffer.from(isolated(files[0].contents)).toString("base64")}`
+    );
     const locks = new entry.LockManager(entry.memory());
     const ofLease = locks.request("bundled", (lease) => lease.fenced(pool, () => "committed"));
     const ofManager = locks.fenced("bundled", pool, () => "committed");

@@ -92,7 +92,11 @@ export class Attempt {
     this.#hasEnded = true;
 
     // The conversation's error comes first, because a failed rollback may have replaced it.
-    const next = await this.#conversation;
+    const next = await this.#conversation?.catch((error: unknown) => {
+      // After the block's own rollback, Knex refuses a statement before it reports the end of the transaction.
+      const isRefused = this.#statementError !== undefined && error === this.#statementError.error;
+      throw isRefused && this.#transactionError?.error instanceof RolledBackError ? this.#earlyEnd() : error;
+    });
     if (next?.kind === "rollBackAndContinue") return next;
 
     if (!next || !this.#isCommitting) throw this.#earlyEnd();
