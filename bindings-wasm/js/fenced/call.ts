@@ -9,7 +9,7 @@ import type { Caller } from "./caller.js";
 import type { Client } from "./clients.js";
 import { type OpenBlock, runInside } from "./enclosing.js";
 import { FenceTimeoutError, NESTED, about } from "./errors.js";
-import { type Observer, observerOf } from "./observer.js";
+import { type Observer, fencedHook } from "./observer.js";
 import { refuseCachedReads } from "./orm-caches.js";
 import { FencedQueue, type Place } from "./queue.js";
 
@@ -49,9 +49,9 @@ export class Call {
     this.#claims = claims;
     this.#client = client;
     this.#idleTimeout = idleTimeout;
-    this.#observer = observerOf?.(claims);
+    this.#observer = fencedHook.observerOf?.(claims);
 
-    this.#enclosing = outer.filter((block) => claims.some(({ resource }) => block.fences.includes(resource)));
+    this.#enclosing = outer.filter((block) => claims.some(({ resource }) => block.fences.has(resource)));
     this.#queue = this.#enclosing.at(-1)?.inner ?? caller.queue;
     this.#place = {
       lock: claims[0]!.resource,
@@ -177,7 +177,7 @@ export class Call {
     this.#caller.blockBegan?.();
     this.#queue.beginBlock();
 
-    const fences = this.#claims.map(({ resource }) => resource);
+    const fences = new Set(this.#claims.map(({ resource }) => resource));
     const open = { caller: this.#caller, fences, pool, transaction: id, inner: new FencedQueue() };
     this.#result = await runInside(open, async () => settle(block(transaction), transaction));
   }

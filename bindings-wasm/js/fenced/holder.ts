@@ -3,7 +3,7 @@ import { derivedName } from "../wasm/access.js";
 import { LeaseLostError } from "../base/errors.js";
 import type { FenceOffer } from "../generated/types.js";
 import { type HeldLease, deferred } from "../lease/held-lease.js";
-import { LeaseGroup, type Parts, leasesOf } from "../lease/lease-group.js";
+import { type LeaseGroup, type Parts, leasesOf } from "../lease/lease-group.js";
 import { compareUtf8 } from "../sharing/members.js";
 import type { Store } from "../base/store.js";
 import { warnEachTime } from "../stores/self-check.js";
@@ -29,6 +29,7 @@ export class Holder implements Caller, LeaseTransactions {
   #open = 0;
   #committed = 0;
   #hasUnknownCommit = false;
+  #membersByName: Map<string, Parts> | undefined;
   #lastEnded: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #closedError: LeaseLostError | undefined;
@@ -42,7 +43,8 @@ export class Holder implements Caller, LeaseTransactions {
 
   private constructor(lease: HeldLease | LeaseGroup) {
     this.#lease = lease;
-    this.members = lease instanceof LeaseGroup ? lease.members : [{ name: lease.name, exclusive: lease }];
+    // A group may be from another copy of the package.
+    this.members = "members" in lease ? lease.members : [{ name: lease.name, exclusive: lease }];
     this.#parts = leasesOf(this.members);
 
     for (const one of [lease, ...this.#parts]) {
@@ -67,6 +69,11 @@ export class Holder implements Caller, LeaseTransactions {
   /** The store of the lease's manager. */
   get store(): Store {
     return this.#parts[0]!.shared.store;
+  }
+
+  member(name: string): Parts | undefined {
+    this.#membersByName ??= new Map(this.members.map((member) => [member.name, member]));
+    return this.#membersByName.get(name);
   }
 
   check(): void {
@@ -105,7 +112,7 @@ export class Holder implements Caller, LeaseTransactions {
 
   describe(error: LeaseLostError): void {
     if (!this.#errors.has(error)) this.#errors.set(error, error.message);
-    this.#updateErrors();
+    this.#update(error);
   }
 
   async close(failure?: unknown): Promise<void> {
@@ -135,10 +142,14 @@ export class Holder implements Caller, LeaseTransactions {
     return waitUntil(Math.min(...this.#parts.map(({ limitEnd }) => limitEnd)), event);
   }
 
-  /** A transaction that is open may still commit, so its outcome counts as unknown. */
   #updateErrors(): void {
+    for (const error of this.#errors.keys()) this.#update(error);
+  }
+
+  /** A transaction that is open may still commit, so its outcome counts as unknown. */
+  #update(error: LeaseLostError): void {
     const commitUnknown = this.#hasUnknownCommit || this.#open > 0;
-    for (const [error, plainMessage] of this.#errors) addFigures(error, plainMessage, this.#committed, commitUnknown);
+    addFigures(error, this.#errors.get(error)!, this.#committed, commitUnknown);
   }
 
   async #awaitOpen(): Promise<void> {

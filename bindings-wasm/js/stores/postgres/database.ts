@@ -1,10 +1,12 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
+import { sharedByCopies } from "../../base/copies.js";
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../base/errors.js";
 import { type Call, onAbort } from "../../base/store.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
 import { type Server, addressOf } from "../server-address.js";
+import { refuseBunSql } from "./bun-sql.js";
 import { NoticeLog } from "./notices.js";
 import { PoolSender } from "./pool-sender.js";
 import { isPgPool } from "./pool.js";
@@ -52,7 +54,7 @@ const KINDS = {
   unreachable: /^(08|57P0|25006)/,
 };
 
-const databases = new WeakMap<object, Database>();
+const databases = /* @__PURE__ */ sharedByCopies("databases", new WeakMap<object, Database>());
 
 /** A pool may be behind a `Proxy` that only intercepts reads. @internal */
 export function hasQuery(client: unknown): client is PostgresClient {
@@ -61,6 +63,7 @@ export function hasQuery(client: unknown): client is PostgresClient {
 
 /** Returns the one `Database` of a client. @internal */
 export function databaseOf(client: PostgresClient | PostgresJs): Database {
+  refuseBunSql(client);
   if (!hasQuery(client) && !isPostgresJs(client)) {
     throw new TypeError(
       "expected new pg.Pool(…), the `sql` of postgres.js, or a PostgreSQL client with a query(text, values) method",
