@@ -108,6 +108,18 @@ internal static class EntryPoints
         await ExpectWarningAfter(Seconds(1.5), box, LongTtl with { AtMost = Seconds(3) });
     }
 
+    [Test]
+    private static async Task ALeaseThatIsNotHeldIsLost(Sandbox box)
+    {
+        var lease = await box.Take("limited", LongTtl with { AtMost = Seconds(0.2) });
+
+        // Without a pause, so that the lease's last millisecond is seen.
+        while (lease.IsHeld)
+            Thread.SpinWait(1);
+        Throws<LeaseLostException>(lease.ThrowIfLost);
+        Throws<LeaseLostException>(lease.Dispose);
+    }
+
     // A slow machine can only lengthen the time from before the acquire to the warning, and shorten that from after it.
     private static async Task ExpectWarningAfter(TimeSpan delay, Sandbox box, LockOptions options)
     {

@@ -80,7 +80,15 @@ public partial class Lease : IAsyncDisposable, IDisposable
     public CancellationToken Lost => lost.Token;
 
     /// <summary>Whether the lease is valid now, which it is in its grace period. This only reads the clock.</summary>
-    public bool IsHeld => Remaining != TimeSpan.Zero;
+    public bool IsHeld
+    {
+        get
+        {
+            // Remaining is rounded down, and so is zero in the last millisecond.
+            lock (gate)
+                return !HasEnded && Native.tenure_client_held(handle, out _) == Status.Ok;
+        }
+    }
 
     /// <summary>The time until the deadline: zero if the lease has ended, and null for a held session lock.</summary>
     public TimeSpan? Remaining
