@@ -27,7 +27,7 @@ use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 #[cfg(feature = "postgres")]
 use crate::permit::PermitState;
 use crate::{
-    conversation::{Exchange, FenceOffer, LockRequest, Stop, dialect},
+    conversation::{Exchange, LockRequest, Stop, dialect},
     js::{
         convert::{Bytes, ToJs},
         declare::{js_struct, typescript},
@@ -36,6 +36,8 @@ use crate::{
     leaders::{LeaderRecord, published},
     settings::{REPLICA, level, lines},
 };
+
+type Micros = Duration;
 
 /// How long the server waits for a row that another session has locked.
 pub(crate) const ROW_TIMEOUT: Duration = Duration::from_secs(1);
@@ -71,7 +73,17 @@ js_struct! {
 }
 
 js_struct! {
-    struct PostgresRead: FromJs { resource: String, token: Token, install: bool }
+    struct PostgresRead: FromJs {
+        resource: String,
+        token: Token,
+        install: bool,
+        timeout: Option<Micros>,
+    }
+}
+
+js_struct! {
+    /// Without a `timeout`, the session's `lock_timeout` limits the wait for the fence's row.
+    struct PostgresOffer: FromJs { resource: String, token: Token, timeout: Option<Micros> }
 }
 
 #[cfg(feature = "postgres")]
@@ -147,7 +159,7 @@ dialect! {
         let resource = question.resource.as_bytes();
         let token = ReadToken::from_grant(question.token);
         let started = if question.install {
-            fence::install_read(resource, token, None)
+            fence::install_read(resource, token, question.timeout)
         } else {
             fence::admit_read(resource, token)
         };
@@ -156,10 +168,10 @@ dialect! {
 
     /// Installs a token in a fence. If the token is stale, returns the fence's higher token.
     fn postgres_fence(
-        question: FenceOffer,
+        question: PostgresOffer,
         exchange: Exchange<SqlStatement, SqlResponse>,
     ) -> Result<Option<Token>, Stop> {
-        let started = fence::install(question.resource.as_bytes(), question.token, None);
+        let started = fence::install(question.resource.as_bytes(), question.token, question.timeout);
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 

@@ -2,11 +2,19 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 
-/** Leads to `port` until the test `t` ends. While `holding` is set, new connections wait in `held`. */
-export async function linkTo(t, port) {
+/**
+ * Leads to `port` until the test `t` ends. While `holding` is set, new connections wait in `held`. `delay` is added
+ * in each direction, in ms.
+ */
+export async function linkTo(t, port, delay = 0) {
   const sockets = [];
   const track = (socket) => (sockets.push(socket.on("error", () => {})), socket);
-  const forward = (client) => client.pipe(track(connect(port, "127.0.0.1"))).pipe(client);
+  const forward = (client) => {
+    const server = track(connect(port, "127.0.0.1"));
+    if (delay === 0) return client.pipe(server).pipe(client);
+    passLate(client, server, delay);
+    passLate(server, client, delay);
+  };
   const server = createServer({ allowHalfOpen: true }, (client) => {
     if (link.holding) link.held.push(track(client));
     else forward(track(client));
@@ -27,4 +35,10 @@ export async function linkTo(t, port) {
     forget: () => sockets.forEach((socket) => socket.unpipe()),
   };
   return link;
+}
+
+function passLate(from, to, delay) {
+  from.setNoDelay(true);
+  from.on("data", (data) => setTimeout(() => to.write(data), delay));
+  from.on("end", () => setTimeout(() => to.end(), delay));
 }

@@ -140,7 +140,7 @@ test("behind PgBouncer nothing is cancelled, and a crowd keeps fewer backends th
     let queued;
     await timeOutAtTheServer(store, size - 1, async () => {
       queued = Promise.all(Array.from({ length: 30 }, () => assert.rejects(acquire(store), LOCKED)));
-      await until(() => connections === size && pool.waitingCount === 29);
+      await until(() => connections === size && pool.waitingCount > 0);
     });
     await queued;
     assert.equal(await blockedBackends(), size - 1);

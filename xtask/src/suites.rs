@@ -199,6 +199,7 @@ const LONG: [(&str, Steps); 31] = [
     ("examples", |report, _| examples::steps(report)),
     ("lite", |report, _| lite::steps(report)),
     ("orms", |report, _| wasm::orm_steps(report)),
+    ("overload", |report, _| wasm::overload_steps(report)),
     ("firefox", |report, _| wasm::firefox_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
     ("dotnet", |report, _| {

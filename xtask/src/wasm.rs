@@ -155,6 +155,12 @@ pub(crate) fn orm_steps(report: &mut Report) {
     report.tests("tests: Prisma, TypeORM and Sequelize", node_tests().arg("orms/long.mjs"));
 }
 
+/// Gives each JavaScript store more requests than it can serve.
+pub(crate) fn overload_steps(report: &mut Report) {
+    report.step("wasm: the npm package", package);
+    report.tests("tests: JavaScript under overload", node_tests().arg("overload/long.mjs"));
+}
+
 /// Runs the editing guide's page in Firefox. The package's own tests run it in Chromium.
 pub(crate) fn firefox_steps(report: &mut Report) {
     report.step("wasm: the npm package", package);

@@ -1,5 +1,5 @@
 import type { WaitStart } from "../generated/types.js";
-import type { Input, Instant, Request as LockRequest } from "./vocabulary.js";
+import type { Input, Instant, Micros, Request as LockRequest } from "./vocabulary.js";
 
 /** A driver's wait for a lock, for which a store may reserve the next grant (L20). */
 export interface CurrentWait extends WaitStart {
@@ -11,11 +11,18 @@ export interface CurrentWait extends WaitStart {
   hasEnded?: boolean;
 }
 
+/** The place of a request that its store holds back. */
+export interface HeldBack {
+  /** Returns the error that says so, if the cause is that the store has too many requests. */
+  overload(): Error | undefined;
+}
+
 /** What the calls of one driver share. */
 export interface Caller {
   readonly lock: string;
   readonly hint: () => void;
   readonly finished: AbortSignal;
+  timeUntil(instant: Instant): Micros;
   /** Set until the grant or the end of its watch, except for a candidate in an election. */
   readonly wait: CurrentWait | undefined;
   handle(input: Extract<Input, { kind: "sessionLost" }>): void;
@@ -48,6 +55,8 @@ export class PendingCall<Request> {
   #controller: AbortController | undefined;
   #listeners: Set<() => void> | undefined;
   #reason: Error | undefined;
+  #place: HeldBack | undefined;
+  #isAdmitted = false;
 
   constructor(caller: Caller, request: Request, respondBy: Instant) {
     this.lock = caller.lock;
@@ -75,6 +84,24 @@ export class PendingCall<Request> {
   /** Why the call was aborted, if it was. */
   get reason(): Error | undefined {
     return this.#reason;
+  }
+
+  get timeLeft(): Micros {
+    const self = this[SELF];
+    return self.#caller.timeUntil(self.#respondBy);
+  }
+
+  /** Set if the store holds the call back, and has sent nothing for it. */
+  get heldBack(): HeldBack | undefined {
+    return this.#isAdmitted ? undefined : this.#place;
+  }
+
+  holdBack(place: HeldBack): void {
+    this[SELF].#place = place;
+  }
+
+  admit(): void {
+    this[SELF].#isAdmitted = true;
   }
 
   whenAborted(listener: () => void): () => void {

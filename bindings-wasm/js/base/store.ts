@@ -1,6 +1,7 @@
 import { whenAborted } from "./abort.js";
 import type { Leading } from "../generated/types.js";
 import { type Closable, closable } from "./lifetime.js";
+import type { HeldBack } from "./pending-call.js";
 import type { Instant, Micros, NodeReply, NodeRequest, Nonce, Reply, Request, Token } from "./vocabulary.js";
 
 export type { Leading };
@@ -17,6 +18,12 @@ export interface Call {
   readonly finished?: AbortSignal;
   /** For the `watch` of a semaphore's slot, how many slots the caller watches. @internal */
   readonly slots?: number;
+  /** The time until the request times out. @internal */
+  readonly timeLeft?: Micros;
+  /** Reports that the request waits in the store's backlog. @internal */
+  holdBack?(place: HeldBack): void;
+  /** Reports that the store sends something for the request. @internal */
+  admit?(): void;
   /** See `onAbort`. @internal */
   whenAborted?(listener: () => void): () => void;
 }

@@ -191,12 +191,32 @@ export class Driver implements Caller, Renewer {
     this.#alarm.set(due);
   }
 
+  timeUntil(instant: Instant): Micros {
+    return instant - clock.now();
+  }
+
   handle(input: AnyInput): void {
+    if (input.kind === "cancel") this.#withdrawHeldBack();
     if (!this.#accept(input)) return;
     if (input.kind === "acquire" && !this.#protocol.isElection) {
       this.wait = { lock: this.lock, since: this.#now, entropy: input.entropy, wait: input.wait };
     }
     this.#drain();
+  }
+
+  /** Tells the machine which requests were never sent. Under overload, releases for those would take all the capacity. */
+  #withdrawHeldBack(): void {
+    for (const flight of this.#flights) {
+      const { call, op } = flight;
+      const { heldBack, request } = call;
+      if (!heldBack || request.kind === "release") continue;
+
+      const overload = heldBack.overload();
+      this.#flights.delete(flight);
+      call.abort(WITHDRAWN);
+      this.#accept({ kind: "failed", op, failure: { kind: "notSent" } });
+      if (overload) this.#listener.failed(overload, request, false);
+    }
   }
 
   /** Leaves the lease in the store. `decided` is called before the listener hears of its end. */
@@ -444,4 +464,5 @@ export class Driver implements Caller, Renewer {
 }
 
 const ABANDONED = new DOMException("the manager or store was closed", "AbortError");
+const WITHDRAWN = new DOMException("the caller has given up", "AbortError");
 const UNWATCHED = new DOMException("hints are not needed any more", "AbortError");

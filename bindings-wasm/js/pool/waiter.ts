@@ -77,7 +77,9 @@ export abstract class Waiter<Grant = unknown> implements Part {
   }
 
   report(failure: Failure): void {
-    const { owner, onError } = this.options;
+    const { owner, onError, signal } = this.options;
+    // A request that its store was still holding back fails while its caller leaves.
+    if (this.#isWaiting && signal?.aborted) abortReason(signal, failure.error);
     if (owner.observer && !onError) return owner.observer.report(failure);
 
     const { defaults, errors } = this.settings.shared;

@@ -1,12 +1,14 @@
 import type { HttpResponse, Message } from "../generated/types.js";
 import { type Closable, closable } from "../base/lifetime.js";
 import type { Store } from "../base/store.js";
+import type { Sendable } from "./backlog.js";
 import { type Exchange, acquires, ask, converse, run, toSight } from "./converse.js";
 import { type ServerError, httpKind, kindOf } from "./failures.js";
 import { outlivingPage } from "./keepalive.js";
 import { lingeringFetch } from "./lingering-fetch.js";
 import { type HttpOptions, explained, httpAddress, send } from "./post.js";
 import { type Findings, SelfCheck, isTemporary, storeWarner } from "./self-check.js";
+import { SendWindow } from "./send-window.js";
 import { connectTimeoutIn } from "./timeouts.js";
 
 /**
@@ -19,8 +21,9 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
   const connectTimeout = connectTimeoutIn(container);
   const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
   options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
-  const perform = <T>(operation: (http: HttpOptions) => Promise<T>) =>
-    explained(container, options, readError, operation);
+  const sendWindow = new SendWindow("Azure Blob Storage");
+  const perform = <T>(call: Sendable, operation: (http: HttpOptions) => Promise<T>) =>
+    sendWindow.run(call, () => explained(container, options, readError, operation));
   const ensure = (signal: AbortSignal, http: HttpOptions) =>
     check.ensure(signal, (timeout) => readSettings(container, true, http, timeout));
   const checked =
@@ -33,18 +36,19 @@ export function azureBlob(container: string, options: HttpOptions = {}): Store &
     quantum: 1e6,
     leaders: {
       proclaim: (lock, leader, value, signal) =>
-        perform((http) =>
+        perform({ signal }, (http) =>
           run("azure_proclaim", { lock, leader, value }, checked(signal, http, new TextEncoder().encode(value))),
         ),
-      look: (lock, signal) => perform((http) => run("azure_look", lock, checked(signal, http))).then(toSight),
+      look: (lock, signal) =>
+        perform({ signal }, (http) => run("azure_look", lock, checked(signal, http))).then(toSight),
     },
     isTaken: (lock, { signal }) =>
-      perform(async (http) => {
+      perform({ signal }, async (http) => {
         await ensure(signal, http);
         return ask("azure_taken", lock, overHttp(container, http, signal));
       }),
     ask: (call) =>
-      perform(async (http) => {
+      perform(call, async (http) => {
         if (acquires(call)) await ensure(call.signal, http);
         return converse(
           "azure_blob",

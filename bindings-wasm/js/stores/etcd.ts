@@ -5,6 +5,7 @@ import { type Closable, closable } from "../base/lifetime.js";
 import type { Call, Store } from "../base/store.js";
 import type { Reply } from "../base/vocabulary.js";
 import { unsupported } from "./address.js";
+import type { Sendable } from "./backlog.js";
 import { type Exchange, acquires, ask, bounded, converse, run, toSight } from "./converse.js";
 import { type ServerError, deniesAccess, httpDenial, httpKind, isDenied, kindOf, naming } from "./failures.js";
 import { hurriedAtPageHide, outlivingPage } from "./keepalive.js";
@@ -12,6 +13,7 @@ import { lingeringFetch } from "./lingering-fetch.js";
 import { HTTP_SILENCE, OptionalQueries } from "./optional-queries.js";
 import { type HttpOptions, explained, httpAddress, post } from "./post.js";
 import { type Findings, SelfCheck, checkFailed, isTemporary, storeWarner } from "./self-check.js";
+import { SendWindow } from "./send-window.js";
 import { connectTimeoutIn } from "./timeouts.js";
 
 /** How long after the end of a watch a look is worth it, in ms: a proxy may end each one at once. */
@@ -34,8 +36,11 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
   const connectTimeout = connectTimeoutIn(url);
   const check = new SelfCheck(storeWarner(options, ["headers", "fetch"]), connectTimeout);
   options = { ...options, fetch: options.fetch ?? lingeringFetch(connectTimeout) };
-  const perform = <T>(key: string, operation: (http: HttpOptions) => Promise<T>) =>
-    explained(base, options, readError, operation).catch((error: unknown) => Promise.reject(naming(error, [key])));
+  const sendWindow = new SendWindow("etcd");
+  const perform = <T>(key: string, call: Sendable, operation: (http: HttpOptions) => Promise<T>) =>
+    sendWindow
+      .run(call, () => explained(base, options, readError, operation))
+      .catch((error: unknown) => Promise.reject(naming(error, [key])));
   const checked =
     (signal: AbortSignal, http: HttpOptions): Exchange =>
     async (path, body) => {
@@ -56,7 +61,7 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
       path.endsWith("/revoke") ? forLock(call, options)(path, body) : new TextEncoder().encode(NO_KEY),
     );
   const execute = (call: Call, operation: (http: HttpOptions) => Promise<Reply>) =>
-    hurriedAtPageHide(call, () => perform(`${call.lock}/`, operation), revoke);
+    hurriedAtPageHide(call, () => perform(`${call.lock}/`, call, operation), revoke);
   const readers: Store = {
     waiting: "queue",
     ask: (call) =>
@@ -70,16 +75,19 @@ export function etcd(url: string, options: HttpOptions = {}): Store & Closable {
     madeBy: "etcd",
     leaders: {
       proclaim: (lock, leader, value, signal) =>
-        perform(`${lock}/`, (http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
+        perform(`${lock}/`, { signal }, (http) => ask("etcd_proclaim", { lock, leader, value }, checked(signal, http))),
       look: (lock, signal) =>
-        perform(`${lock}/`, (http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
+        perform(`${lock}/`, { signal }, (http) => ask("etcd_look", lock, checked(signal, http))).then(toSight),
     },
     waiting: "queue",
     ask: (call) => execute(call, (http) => converse("etcd_gateway", call, forLock(call, http))),
-    isTaken: (lock, { signal }) => perform(`${lock}/`, (http) => ask("etcd_taken", lock, checked(signal, http))),
+    isTaken: (lock, { signal }) =>
+      perform(`${lock}/`, { signal }, (http) => ask("etcd_taken", lock, checked(signal, http))),
     sharing: { readers },
     raiseFence: (resource, token, signal) =>
-      perform(`${resource}:fence:1`, (http) => ask("etcd_fence", { resource, token }, checked(signal, http))),
+      perform(`${resource}:fence:1`, { signal }, (http) =>
+        ask("etcd_fence", { resource, token }, checked(signal, http)),
+      ),
   });
 }
 

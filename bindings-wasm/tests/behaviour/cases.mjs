@@ -40,6 +40,16 @@ export const cases = {
     assert.ok((await second.request(name, token)) > held);
   },
 
+  async "a burst of acquires costs no other lease, and is served"(connect, name) {
+    const locks = new LockManager(connect(), { onError() {} });
+    const [kept, released] = [await locks.acquire(`${name}kept`), await locks.acquire(`${name}released`)];
+
+    const burst = Array.from({ length: 48 }, (_, number) => locks.request(`${name}${number}`, token));
+    assert.equal(await released.release(), true);
+    await Promise.all(burst);
+    assert.equal(await kept.release(), true);
+  },
+
   async "contending clients hold the lock one at a time, with rising tokens"(connect, name) {
     const tokens = [];
     let inside = 0;

@@ -7,6 +7,7 @@ import { permanent } from "../failures.js";
 import { outlivingPage } from "../keepalive.js";
 import { type HttpOptions, httpAddress } from "../post.js";
 import { storeWarner } from "../self-check.js";
+import { SendWindow } from "../send-window.js";
 import { type HttpStoreOptions, exchange } from "./exchange.js";
 import type { WireReply, WireRequest } from "./wire.js";
 
@@ -55,6 +56,7 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
   const settings = { ...options, headers: Object.fromEntries(new Headers(options.headers)) };
   const grants = new Map<Nonce, { name: string; token: Token }>();
   const onAnswer = new Set<() => void>();
+  const sendWindow = new SendWindow("the lock endpoint");
 
   /** Fails unless the reply is one of `kinds`. */
   async function ask<Kind extends WireReply["kind"]>(
@@ -63,7 +65,8 @@ export function http(url: string | URL, options: HttpStoreOptions = {}): HttpSto
     ...kinds: Kind[]
   ): Promise<WireReply & { kind: Kind }> {
     if (!href) throw permanent("invalid_address", "outside a page, http() needs an absolute URL");
-    const reply = await exchange(href, call.lock, request, call.signal, outlivingPage(call, settings));
+    const send = () => exchange(href, call.lock, request, call.signal, outlivingPage(call, settings));
+    const reply = await sendWindow.run(call, send);
     if (request.kind !== "list" && request.kind !== "observe") {
       for (const listener of onAnswer) listener();
     }

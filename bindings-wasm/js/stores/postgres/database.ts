@@ -1,15 +1,19 @@
 // Runs the dialect's statements through the user's PostgreSQL client.
 import type { Dialects, SqlResponse } from "../../generated/types.js";
 import { StoreError } from "../../base/errors.js";
-import { type Call, onAbort } from "../../base/store.js";
+import { onAbort } from "../../base/store.js";
+import { type Sendable, type Urgency, urgencyOf } from "../backlog.js";
 import { run } from "../converse.js";
 import { kindOf, networkError, permanent, timedOut, withServerError } from "../failures.js";
+import { SendWindow } from "../send-window.js";
 import { type Server, addressOf } from "../server-address.js";
 import { NoticeLog } from "./notices.js";
 import { PoolSender } from "./pool-sender.js";
 import { isPgPool } from "./pool.js";
 import { type PostgresJs, asPg, isPostgresJs } from "./postgres-js.js";
 import { isServerError } from "./server-errors.js";
+import { SingleConnection } from "./single-connection.js";
+import { SpareConnection } from "./spare-connection.js";
 import { LEASE_TABLE, TableGate } from "./table-gate.js";
 
 /** A `Pool` or `Client` of the package `pg`, or anything with the same `query`. */
@@ -33,7 +37,6 @@ export interface Extras extends Server {
 }
 
 type Operation = Extract<keyof Dialects, `postgres_${string}`>;
-type Timeout = Pick<Call, "signal">;
 
 type Result = { rows: object[]; fields?: { format?: string }[] };
 
@@ -73,12 +76,15 @@ export function databaseOf(client: PostgresClient | PostgresJs): Database {
 /** @internal */
 export class Database {
   readonly isPool: boolean;
+  /** Set once a store uses the client. */
+  hasStore = false;
   readonly #client: PostgresClient & Extras;
   readonly #notices: NoticeLog;
   readonly #tables = new TableGate();
   readonly #pool: PoolSender | undefined;
-  /** The last query on a single connection, which takes one at a time. */
-  #last: Promise<unknown> | undefined;
+  readonly #spare: SpareConnection | undefined;
+  /** Orders the statements for any client but a `pg.Pool`. */
+  readonly #order: SingleConnection | SendWindow;
   #status: string | undefined;
   #isBinary: boolean;
 
@@ -87,8 +93,11 @@ export class Database {
     this.isPool = typeof client.totalCount === "number";
     this.#isBinary = Boolean(client.binary ?? client.options?.binary);
     this.#notices = new NoticeLog(client, this.isPool);
-    if (isPgPool(client)) this.#pool = new PoolSender(client, this.#tables, (error) => this.clientError(error, false));
-    if (client.connection || client.isInTransaction) this.#last = Promise.resolve();
+    this.#order = client.connection || client.isInTransaction ? new SingleConnection() : new SendWindow(SERVER);
+    if (isPgPool(client)) {
+      this.#spare = new SpareConnection(client, this.#notices);
+      this.#pool = new PoolSender(client, this.#spare, this.#tables, (error) => this.clientError(error, false));
+    }
     // Older versions of `pg` do not keep the status. It must be known before the client submits its next query.
     if (!client.getTransactionStatus) {
       client.connection?.prependListener?.("readyForQuery", ({ status }) => (this.#status = status));
@@ -140,12 +149,12 @@ export class Database {
    * Sends a statement that must commit by itself. In the application's transaction, a rollback would undo a grant or
    * a renewal that the holder relies on. `starts` says that the caller holds nothing yet, and should not retry.
    */
-  async autocommit(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
+  async autocommit(text: string, values: unknown[], timeout: Sendable, starts: boolean): Promise<{ rows: object[] }> {
     if (starts && this.#isBinary) throw permanent("other", BINARY);
     if (this.#pool) return this.#pool.send(text, values, timeout);
 
     if (this.#tables.holdsBack(text)) {
-      await this.#tables.pass(text, timeout, (probe) => this.#onClient(probe, [], timeout, starts));
+      await this.#tables.pass(text, timeout, (probe, urgency) => this.#onClient(probe, [], timeout, starts, urgency));
       return this.#onClient(text, values, timeout, starts);
     }
     try {
@@ -157,42 +166,71 @@ export class Database {
   }
 
   /** Like `autocommit`, for a query that limits its own wait for a table. Its failure casts no doubt on that. */
-  withoutProbe(text: string, values: unknown[], timeout: Timeout): Promise<{ rows: object[] }> {
-    return this.#pool?.sendDirectly(text, values, timeout) ?? this.#onClient(text, values, timeout, true);
+  withoutProbe(text: string, values: unknown[], timeout: Sendable, urgency: Urgency = "other"): Promise<Result> {
+    return (
+      this.#pool?.sendDirectly(text, values, timeout, urgency) ?? this.#onClient(text, values, timeout, true, urgency)
+    );
   }
 
   /** Sends a new client's probe while it connects, so that its first request has all of its time. It never rejects. */
-  async probeLeaseTable(timeout: Timeout): Promise<void> {
-    const send = (probe: string) => this.withoutProbe(probe, [], timeout);
+  async probeLeaseTable(timeout: Sendable): Promise<void> {
+    const send = (probe: string, urgency: Urgency) => this.withoutProbe(probe, [], timeout, urgency);
     // The request probes again, and reports what is wrong.
     await this.#tables.pass(`TABLE ${LEASE_TABLE}`, timeout, send).catch(() => {});
   }
 
-  #onClient(text: string, values: unknown[], timeout: Timeout, starts: boolean): Promise<{ rows: object[] }> {
-    const message = "the PostgreSQL client is inside a transaction: give the store a Pool, or a Client of its own";
+  /** Whether statements that wait could take every connection on which a renewal can go. */
+  get carriesRenewals(): boolean {
+    return this.hasStore && !this.#spare?.isFit;
+  }
+
+  get mustPrepareSpare(): boolean {
+    return Boolean(this.#spare?.needsPoolsSession);
+  }
+
+  /** Call it before an acquire, so that its lease can be renewed while the pool is full. It never rejects. */
+  async prepareSpare(timeout: Sendable): Promise<void> {
+    if (!this.mustPrepareSpare) return;
+    // The acquire reports what is wrong, and the next one tries again.
+    await this.#spare!.readPool((text) => this.withoutProbe(text, [], timeout)).catch(() => {});
+  }
+
+  closeSpare(): void {
+    this.#spare?.close();
+  }
+
+  #onClient(
+    text: string,
+    values: unknown[],
+    timeout: Sendable,
+    starts: boolean,
+    urgency = urgencyOf(timeout),
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      let [sent, abandoned] = [false, false];
-      const settle = onAbort(timeout, () => {
-        abandoned = true;
-        reject(timedOut(SERVER, sent));
-      });
-      const query = async () => {
-        if (abandoned) return { rows: [] };
-        // A `pg.Client` would queue the statement until it is connected.
-        if (this.#client._connected === false && this.#client._connecting === false) {
-          throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
-        }
-        if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
-        sent = true;
-        const result = await this.#client.query(text, values);
-        if (abandoned) this.#tables.answeredLate(text);
-        // The application's BEGIN was ahead in the client's queue.
-        if (this.inTransaction()) throw new StoreError({ kind: "unknown" }, message);
-        return result;
+      const send = () => {
+        const statement = this.#sendAlone(text, values, starts);
+        const reply = unlessTimedOut(statement, timeout, () => this.#tables.answeredLate(text));
+        reply.then(resolve, reject);
+        // A single connection stays busy after a timeout. Another client may have further connections.
+        return this.#order instanceof SingleConnection ? statement : reply;
       };
-      const done = (this.#last?.then(query) ?? query()).then(resolve, reject).then(settle);
-      this.#last &&= done;
+      this.#order.run(timeout, send, urgency).catch(reject);
     });
+  }
+
+  /** Sends a statement that must not be part of a transaction. */
+  async #sendAlone(text: string, values: unknown[], starts: boolean): Promise<Result> {
+    const message = "the PostgreSQL client is inside a transaction: give the store a Pool, or a Client of its own";
+    // A `pg.Client` would queue the statement until it is connected.
+    if (this.#client._connected === false && this.#client._connecting === false) {
+      throw permanent("unreachable", "the PostgreSQL client is not connected: call connect() first");
+    }
+    if (this.inTransaction()) throw new StoreError({ kind: "refused", permanent: starts }, message);
+
+    const result = await this.#client.query(text, values);
+    // The application's BEGIN was ahead in the client's queue.
+    if (this.inTransaction()) throw new StoreError({ kind: "unknown" }, message);
+    return result;
   }
 
   /** The server's address, if the client reveals it. */
@@ -236,6 +274,18 @@ export class Database {
   #secrets(): string[] {
     return [this.#client.password, this.#client.options?.password].filter((one) => typeof one === "string");
   }
+}
+
+/** Rejects when the request times out. If `statement` succeeds after that, `onLate` is called. */
+function unlessTimedOut<T>(statement: Promise<T>, timeout: Sendable, onLate: () => void): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let onAnswer = resolve;
+    const settle = onAbort(timeout, () => {
+      onAnswer = onLate;
+      reject(timedOut(SERVER, true));
+    });
+    void statement.then((result) => onAnswer(result), reject).then(settle);
+  });
 }
 
 /** TypeORM answers an `UPDATE` or a `DELETE` with `[rows, count]`, and a wrapper passes that on as the rows. */

@@ -13,17 +13,19 @@ interface Emitter {
 export class NoticeLog {
   /** For each routine of the server, the number of its latest notice. */
   readonly #latest = new Map<string, number>();
+  readonly #watched = new WeakSet<Emitter>();
   #count = 0;
 
   constructor(client: Emitter, isPool: boolean) {
-    const watched = new WeakSet<Emitter>();
-    const watch = (connection: Emitter) => {
-      if (watched.has(connection)) return;
-      watched.add(connection);
-      connection.prependListener?.("notice", ({ routine }) => routine && this.#latest.set(routine, ++this.#count));
-    };
-    if (isPool) client.prependListener?.("acquire", watch);
-    else watch(client);
+    if (isPool) client.prependListener?.("acquire", (connection) => this.watch(connection));
+    else this.watch(client);
+  }
+
+  /** Includes the notices of a further connection. */
+  watch(connection: Emitter): void {
+    if (this.#watched.has(connection)) return;
+    this.#watched.add(connection);
+    connection.prependListener?.("notice", ({ routine }) => routine && this.#latest.set(routine, ++this.#count));
   }
 
   /** Returns a function that lists the routines of the notices that have arrived since this call. */

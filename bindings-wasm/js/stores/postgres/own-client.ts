@@ -12,6 +12,7 @@ export interface PgClient {
   query: Query;
   on(event: string, listener: (value: any) => void): unknown;
   off(event: string, listener: (value: any) => void): unknown;
+  prependListener?(event: string, listener: (value: any) => void): unknown;
   connect(): Promise<unknown>;
   end(): Promise<unknown>;
   unref?(): void;

@@ -1,16 +1,18 @@
 // Decides when a statement may be sent on a `pg.Pool`, so that a locked table keeps no more backends than the pool has.
 import { StoreError } from "../../base/errors.js";
 import { duringFirstConnect } from "../../runtime/first-connect.js";
-import { type Call, onAbort } from "../../base/store.js";
+import { onAbort } from "../../base/store.js";
+import { type Sendable, type Urgency, urgencyOf } from "../backlog.js";
 import { timedOut } from "../failures.js";
 import { hasTimedOut } from "../timeouts.js";
 import { Canceller } from "./cancel.js";
-import { type PgPool, type Pooled, checkOut, isQueryTimeout, pingIdle, queryAndRelease } from "./pool.js";
+import { PoolQueue } from "./pool-queue.js";
+import { type PgPool, type Pooled, isQueryTimeout, pingIdle, queryAndRelease } from "./pool.js";
 import { isServerError } from "./server-errors.js";
+import type { SpareConnection } from "./spare-connection.js";
 import type { TableGate } from "./table-gate.js";
 import { connectTimeoutOf } from "./timeouts.js";
 
-type Timeout = Pick<Call, "signal">;
 type Rows = { rows: object[] };
 
 /** A small pool may use all of its connections, since giving one up would cost it much of its rate. */
@@ -19,6 +21,8 @@ const MIN_IN_FLIGHT = 4;
 /** @internal */
 export class PoolSender {
   readonly #pool: PgPool;
+  readonly #spare: SpareConnection;
+  readonly #queue: PoolQueue;
   readonly #tables: TableGate;
   readonly #notConnected: (error: unknown) => StoreError;
   readonly #canceller: Canceller;
@@ -28,23 +32,25 @@ export class PoolSender {
   readonly #waiters = new Set<() => void>();
 
   /** `notConnected` classifies an error of the client library while it connects. */
-  constructor(pool: PgPool, tables: TableGate, notConnected: (error: unknown) => StoreError) {
+  constructor(pool: PgPool, spare: SpareConnection, tables: TableGate, notConnected: (error: unknown) => StoreError) {
     this.#pool = pool;
+    this.#spare = spare;
+    this.#queue = new PoolQueue(pool, spare);
     this.#tables = tables;
     this.#notConnected = notConnected;
     this.#canceller = new Canceller(pool);
   }
 
-  async send(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+  async send(text: string, values: unknown[], timeout: Sendable): Promise<Rows> {
     let hasProbed = false;
     for (;;) {
       if (this.#tables.holdsBack(text)) {
-        await this.#tables.pass(text, timeout, (probe) => this.sendDirectly(probe, [], timeout));
+        await this.#tables.pass(text, timeout, (probe, urgency) => this.sendDirectly(probe, [], timeout, urgency));
         hasProbed = true;
       }
 
-      const client = await this.#checkOut(timeout);
-      while (this.#isFull()) await this.#waitForRoom(client, timeout);
+      const client = await this.#checkOut(timeout, urgencyOf(timeout));
+      while (this.#isFull() && !this.#spare.is(client)) await this.#waitForRoom(client, timeout);
 
       // Another request may have timed out meanwhile.
       if (!this.#tables.holdsBack(text)) return this.#sendNow(client, text, values, timeout, hasProbed);
@@ -53,12 +59,12 @@ export class PoolSender {
   }
 
   /** Sends a query that does not wait long for a table, such as a probe. */
-  async sendDirectly(text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
-    return this.#query(await this.#checkOut(timeout), text, values, timeout);
+  async sendDirectly(text: string, values: unknown[], timeout: Sendable, urgency: Urgency): Promise<Rows> {
+    return this.#query(await this.#checkOut(timeout, urgency), text, values, timeout);
   }
 
-  async #checkOut(timeout: Timeout): Promise<Pooled> {
-    let waiting = checkOut(this.#pool, timeout);
+  async #checkOut(timeout: Sendable, urgency: Urgency): Promise<Pooled> {
+    let waiting = this.#queue.checkOut(timeout, urgency);
     if (!this.#hasConnected) waiting = duringFirstConnect(waiting, timeout.signal, connectTimeoutOf(this.#pool));
     const client = await waiting.catch((error: unknown) => {
       throw error instanceof StoreError || isServerError(error) ? error : this.#notConnected(error);
@@ -75,7 +81,7 @@ export class PoolSender {
   }
 
   /** Keeps `client`, or the request would have to queue behind the application's queries again. */
-  async #waitForRoom(client: Pooled, timeout: Timeout): Promise<void> {
+  async #waitForRoom(client: Pooled, timeout: Sendable): Promise<void> {
     let wake!: () => void;
     let fail!: (error: unknown) => void;
     let settle!: () => void;
@@ -99,7 +105,13 @@ export class PoolSender {
     }
   }
 
-  async #sendNow(client: Pooled, text: string, values: unknown[], timeout: Timeout, hasProbed: boolean): Promise<Rows> {
+  async #sendNow(
+    client: Pooled,
+    text: string,
+    values: unknown[],
+    timeout: Sendable,
+    hasProbed: boolean,
+  ): Promise<Rows> {
     this.#inFlight++;
     try {
       return await this.#query(client, text, values, timeout);
@@ -112,9 +124,11 @@ export class PoolSender {
     }
   }
 
-  async #query(client: Pooled, text: string, values: unknown[], timeout: Timeout): Promise<Rows> {
+  async #query(client: Pooled, text: string, values: unknown[], timeout: Sendable): Promise<Rows> {
     try {
-      return await queryAndRelease(client, text, values, timeout, this.#canceller);
+      const result = await queryAndRelease(client, text, values, timeout, this.#canceller);
+      this.#queue.answered();
+      return result;
     } catch (error) {
       if (hasTimedOut(timeout.signal) || isQueryTimeout(error)) pingIdle(this.#pool);
       throw error;

@@ -1,5 +1,4 @@
-// Checks connections out of a `pg.Pool`. With `pool.query`, a silent connection would keep its place forever, and a
-// statement that waits for a place would run after its caller has given up.
+// Sends statements on the connections of a `pg.Pool`. With `pool.query`, a silent one would keep its place forever.
 import { type Call, onAbort } from "../../base/store.js";
 import { timedOut } from "../failures.js";
 import { type Cancellable, type Canceller, type ClientFactory } from "./cancel.js";
@@ -8,7 +7,13 @@ import { isLockTimeout } from "./server-errors.js";
 /** @internal */
 export interface PgPool extends ClientFactory {
   idleCount: number;
+  totalCount?: number;
+  waitingCount?: number;
+  /** Set once `end` has been called. */
+  ending?: boolean;
   connect(): Promise<Pooled>;
+  on?(event: "remove", listener: () => void): unknown;
+  off?(event: "remove", listener: () => void): unknown;
 }
 
 /** @internal */
@@ -25,25 +30,24 @@ type Timeout = Pick<Call, "signal">;
 /** How long an idle connection has to show that it works, in ms. */
 const PING_TIMEOUT = 5_000;
 
+/** The default `max` of `pg`. */
+const DEFAULT_SIZE = 10;
+
 /** @internal */
 export function isPgPool(client: object): client is PgPool {
   const { connect, idleCount } = client as Partial<PgPool>;
   return typeof connect === "function" && typeof idleCount === "number";
 }
 
-/** Waits for a connection. One that arrives after the timeout stays in the pool, for the next attempt. @internal */
-export function checkOut(pool: PgPool, timeout: Timeout): Promise<Pooled> {
-  return new Promise((resolve, reject) => {
-    let abandoned = false;
-    const settle = onAbort(timeout, () => {
-      abandoned = true;
-      reject(timedOut("PostgreSQL", false));
-    });
-    pool
-      .connect()
-      .then((client) => (abandoned ? client.release() : resolve(client)), reject)
-      .then(settle);
-  });
+/** @internal */
+export function sizeOf(pool: PgPool): number {
+  return pool.options?.max ?? DEFAULT_SIZE;
+}
+
+/** Returns whether a caller is waiting for another one to release its connection. @internal */
+export function isFull(pool: PgPool): boolean {
+  const { idleCount, totalCount = 0, waitingCount = 0 } = pool;
+  return waitingCount > idleCount + sizeOf(pool) - totalCount;
 }
 
 /** Returns whether `error` is that of the pool's own `query_timeout`. @internal */

@@ -2,6 +2,7 @@ import { derivedName } from "../../wasm/access.js";
 import { type Closable, closable } from "../../base/lifetime.js";
 import { wasm } from "../../wasm/module.js";
 import type { Call, Store } from "../../base/store.js";
+import { isOverload } from "../backlog.js";
 import { toSight } from "../converse.js";
 import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";
@@ -32,6 +33,7 @@ export interface PostgresStore extends Store {
  */
 export function postgres(client: PostgresClient | PostgresJs, options: StoreOptions = {}): PostgresStore & Closable {
   const database = databaseOf(client);
+  database.hasStore = true;
   const warn = storeWarner(options, []);
   const connectTimeout = connectTimeoutOf(client);
   const check = new SelfCheck(warn, connectTimeout);
@@ -39,7 +41,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
 
   const sender = (timeout: Pick<Call, "signal">, starts: boolean) => (text: string, values: unknown[]) =>
     database.autocommit(text, values, timeout, starts).catch((error: unknown) => {
-      if (!hasTimedOut(timeout.signal)) throw error;
+      if (!hasTimedOut(timeout.signal) || isOverload(error)) throw error;
       const warning = timeoutWarning(client, error);
       if (warning) warn(`a request to PostgreSQL timed out, and ${warning}`);
       waiters?.resubscribe();
@@ -48,7 +50,15 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const readSettings = async (signal: AbortSignal) => {
     const concerns = await database.run("postgres_settings", undefined, sender({ signal }, true));
     await database.probeLeaseTable({ signal });
+    await database.prepareSpare({ signal });
     return { concerns };
+  };
+  const isPrepared = () => check.hasPassed() && !database.mustPrepareSpare;
+  const prepare = async ({ signal }: Call) => {
+    const hadPassed = check.hasPassed();
+    await check.ensure(signal, readSettings);
+    // The tables may have been created since the check.
+    if (hadPassed) await database.prepareSpare({ signal });
   };
 
   const reservable: Reservable = {
@@ -69,7 +79,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
         return { kind: "watching" };
       }
       const starts = request.kind === "acquire";
-      if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
+      if (starts && !isPrepared()) await prepare(call);
       if (starts) waiters?.listen();
       if (starts && operation === "postgres_lock") return acquireInTurn(reservable, call);
       const reply = database.run(operation, { lock, request }, sender(call, starts));
@@ -85,7 +95,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     async send(call, permit) {
       const { lock, request } = call;
       const starts = request.kind === "acquire";
-      if (starts && !check.hasPassed()) await check.ensure(call.signal, readSettings);
+      if (starts && !isPrepared()) await prepare(call);
       const reply = database.run("postgres_permit", { lock, request, permit }, sender(call, starts));
       if (request.kind !== "release") return reply;
       const number = permit.granted?.slot?.number ?? permit.first;
@@ -121,5 +131,8 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
       },
     },
   };
-  return closable(store, () => waiters?.close());
+  return closable(store, () => {
+    waiters?.close();
+    database.closeSpare();
+  });
 }

@@ -4,6 +4,7 @@ import { StoreError } from "../../base/errors.js";
 import type { TableProbe } from "../../generated/types.js";
 import { wasm } from "../../wasm/module.js";
 import { type Call, onAbort } from "../../base/store.js";
+import type { Urgency } from "../backlog.js";
 import { timedOut } from "../failures.js";
 import { hasTimedOut } from "../timeouts.js";
 import { LOCKED } from "./server-errors.js";
@@ -12,7 +13,7 @@ import { sqlStateOf } from "./sqlstate.js";
 type Timeout = Pick<Call, "signal">;
 
 /** Sends a query without parameters, and rejects when its request times out. */
-type Send = (text: string) => Promise<unknown>;
+type Send = (text: string, urgency: Urgency) => Promise<unknown>;
 
 /** A probe in flight, whose result other requests share. */
 interface Shared {
@@ -109,7 +110,8 @@ export class TableGate {
   async #isLocked({ table, text }: TableProbe, send: Send): Promise<boolean> {
     this.#isNew = false;
     try {
-      await send(text);
+      // Renewals may be waiting for this probe's result.
+      await send(text, table === LEASE_TABLE ? "renewal" : "other");
       this.#canProbe = true;
     } catch (error) {
       if (error instanceof StoreError) throw error;

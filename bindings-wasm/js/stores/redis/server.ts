@@ -11,6 +11,7 @@ import { kindOf, naming, networkError, permanent, withServerError } from "../fai
 import { isReleaseInPage } from "../keepalive.js";
 import { OptionalQueries } from "../optional-queries.js";
 import { SelfCheck, type Warn, checkFailed } from "../self-check.js";
+import { SendWindow } from "../send-window.js";
 import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
 import type { Choices } from "./choices.js";
@@ -103,6 +104,7 @@ export class RedisServer {
   readonly #queries: OptionalQueries;
   readonly #lastCommands: LastCommands;
   readonly #restarts: Restarts;
+  readonly #sendWindow = new SendWindow("Redis");
   readonly #findings = new WeakMap<Connection, RedisFindings>();
   readonly #hasRedisUrl: boolean;
   #chooseLater: ServerOptions["chooseLater"];
@@ -151,13 +153,16 @@ export class RedisServer {
     timeout: Timeout,
     options: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
-    return this.#run(operation, question, timeout, options).catch((error: unknown) => {
-      this.#sharedCheck?.expire();
-      if (!hasTimedOut(timeout.signal)) throw error;
-      this.waiters?.resubscribe();
-      if (this.#transport.timeoutWarning) this.#warn(this.#transport.timeoutWarning);
-      throw error;
-    });
+    const send = () =>
+      this.#run(operation, question, timeout, options).catch((error: unknown) => {
+        this.#sharedCheck?.expire();
+        if (!hasTimedOut(timeout.signal)) throw error;
+        this.waiters?.resubscribe();
+        if (this.#transport.timeoutWarning) this.#warn(this.#transport.timeoutWarning);
+        throw error;
+      });
+    // In a cluster, the requests for one silent node would take all the room.
+    return this.keyspace.cluster ? send() : this.#sendWindow.run(timeout, send);
   }
 
   async #run<Name extends Operation>(
