@@ -21,6 +21,8 @@ mod js;
 mod late_polls;
 mod locks;
 mod mutex;
+#[cfg(any(feature = "redis-rs", feature = "sqlx"))]
+mod pool_queue;
 mod post;
 #[cfg(any(feature = "redis-rs", feature = "sqlx"))]
 mod preflight;

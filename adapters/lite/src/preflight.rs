@@ -1,4 +1,4 @@
-//! The steps before a request of sqlx or redis-rs: getting a connection, and checking the server.
+//! Checks the server before the first request of sqlx or redis-rs.
 
 use core::{fmt, time::Duration};
 use std::sync::OnceLock;
@@ -57,20 +57,4 @@ pub(crate) fn not_sent(mut error: BackendError) -> BackendError {
         error.failure = Failure::NotSent;
     }
     error
-}
-
-/// Waits for a connection of a pool. It gives up just before the request's `timeout`, after which
-/// the lease would assume that the request was sent.
-pub(crate) async fn borrow<C>(
-    timeout: Duration,
-    connection: impl Future<Output = Result<C, BackendError>>,
-) -> Result<C, BackendError> {
-    const SHARE_OF_TIMEOUT: f32 = 0.9;
-    const TIMED_OUT: &str = "the pool gave no connection in time: the server is unreachable, or \
-        all connections are in use, in which case give the locks a pool of their own";
-
-    match tokio::time::timeout(timeout.mul_f32(SHARE_OF_TIMEOUT), connection).await {
-        Ok(result) => result.map_err(not_sent),
-        Err(_) => Err(BackendError::new(Failure::NotSent, TIMED_OUT)),
-    }
 }

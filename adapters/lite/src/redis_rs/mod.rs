@@ -23,10 +23,14 @@ use crate::{
     client::Client,
     error::Error,
     host::Host,
+    pool_queue::PoolQueue,
     preflight::{self, SelfCheck},
     redis::RedisOptions,
     tokio::Tokio,
 };
+
+/// How many acquires may wait in the queue of a pool, whose size is unknown.
+const PLACES: usize = 32;
 
 type ReplyFuture = Pin<Box<dyn Future<Output = Result<Reply, BackendError>> + Send>>;
 
@@ -75,13 +79,15 @@ where
     E: Into<Box<dyn error::Error + Send + Sync>>,
 {
     let server = Server::new(options)?;
+    let queue = Arc::new(PoolQueue::new(PLACES));
     Ok(client(move |request| {
         let server = Arc::clone(&server);
+        let queue = Arc::clone(&queue);
         let connection = get(pool.clone());
 
         Box::pin(async move {
             let connection = async { connection.await.map_err(|error| pool_error(&*error.into())) };
-            let connection = preflight::borrow(request.timeout, connection).await?;
+            let connection = queue.borrow(&request, connection).await?;
             server.execute(connection, request).await
         })
     }))

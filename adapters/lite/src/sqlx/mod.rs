@@ -29,6 +29,7 @@ use crate::{
     client::Client,
     error::Error,
     host::Host,
+    pool_queue::PoolQueue,
     preflight::{self, SelfCheck},
     tokio::Tokio,
 };
@@ -43,7 +44,9 @@ pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
     if pool.is_closed() {
         return Err(Error::invalid("the pool is closed"));
     }
-    let backend = Sqlx { pool, checked: Arc::new(SelfCheck::new()), table: Arc::default() };
+
+    let queue = Arc::new(PoolQueue::new(pool.options().get_max_connections() as usize));
+    let backend = Sqlx { pool, queue, checked: Arc::new(SelfCheck::new()), table: Arc::default() };
     Ok(Client::new(Tokio, backend, Tokio::spawn))
 }
 
@@ -51,6 +54,7 @@ pub fn sqlx(pool: PgPool) -> Result<Client<Tokio, Sqlx>, Error> {
 #[derive(Clone)]
 pub struct Sqlx {
     pool: PgPool,
+    queue: Arc<PoolQueue>,
     checked: Arc<SelfCheck<()>>,
     table: Arc<TableGate>,
 }
@@ -72,7 +76,7 @@ impl Backend for Sqlx {
 impl Sqlx {
     async fn run(self, request: Request) -> Result<Reply, BackendError> {
         let Request { ref name, kind, timeout, seniority, .. } = request;
-        let mut connection = preflight::borrow(timeout, self.checked_connection(timeout)).await?;
+        let mut connection = self.queue.borrow(&request, self.checked_connection(timeout)).await?;
 
         let mut buffer = reservation::Buffer::default();
         let (mut conversation, mut step) =

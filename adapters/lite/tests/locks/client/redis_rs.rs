@@ -1,8 +1,8 @@
 //! The feature `redis-rs` on real servers.
 
-use std::pin::pin;
+use std::{future::pending, pin::pin};
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, future::join_all};
 use redis::{
     aio::{ConnectionManager, ConnectionManagerConfig},
     cluster::ClusterClient,
@@ -167,6 +167,17 @@ async fn an_error_of_the_pool_means_that_nothing_was_sent() {
     let error = locks.try_with("job", async |_| ()).await.unwrap_err();
     assert!(matches!(error, Error::Denied { reason: DenyReason::Failed(Failure::NotSent), .. }));
     assert!(error.to_string().ends_with(r"exhausted\u{1b}[2J"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_excess_of_a_burst_stays_out_of_the_pools_queue_and_is_overloaded() {
+    let get = async |()| pending::<std::io::Result<ConnectionManager>>().await;
+    let locks = unhurried(tenure_lite::redis_rs_pool((), get, RedisOptions::new()));
+
+    let call = async |number| locks.try_with(&format!("order:{number}"), async |_| ()).await;
+    let results = join_all((0..100).map(call)).await;
+    let errors = results.into_iter().map(|result| result.unwrap_err().to_string());
+    assert_eq!(errors.filter(|error| error.contains("overloaded")).count(), 100 - 32);
 }
 
 #[tokio::test]

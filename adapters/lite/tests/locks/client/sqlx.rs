@@ -1,5 +1,7 @@
 //! The feature `sqlx` on real servers.
 
+use std::cell::Cell;
+
 use futures_util::future::join_all;
 use sqlx::{AssertSqlSafe, PgPool, postgres::PgPoolOptions};
 use tenure_lite::{Client, Error, Sqlx, Tokio};
@@ -7,7 +9,7 @@ use tenure_servers::{
     Server,
     postgres::{self, psql},
 };
-use tokio::time::timeout;
+use tokio::{join, sync::Notify, time::timeout};
 
 use super::on_any_server::{self, LIMIT, excludes_the_full_client, refusal, unhurried};
 use crate::{eventually, world::ms};
@@ -126,6 +128,38 @@ async fn an_exhausted_pool_is_named_as_the_cause() {
     tokio::time::pause();
     let error = tenure_lite::sqlx(pool).unwrap().try_with("job", async |_| ()).await.unwrap_err();
     assert!(error.to_string().contains("all connections are in use"), "{error}");
+}
+
+#[tokio::test]
+async fn a_release_passes_a_burst_of_acquires() {
+    const BURST: usize = 100;
+    let server = start().await;
+    let locks = client(&pool(&server, 1));
+    let served = Cell::new(0);
+    let (is_held, has_begun) = (Notify::new(), Notify::new());
+
+    let holder = async {
+        let work = async |_| {
+            is_held.notify_one();
+            has_begun.notified().await;
+        };
+        locks.with("held", work).await.unwrap();
+        served.get()
+    };
+    let call = async |number| {
+        let work = async |_| {
+            served.set(served.get() + 1);
+            has_begun.notify_one();
+        };
+        locks.with(&format!("order:{number}"), work).await.unwrap();
+    };
+    let burst = async {
+        is_held.notified().await;
+        join_all((0..BURST).map(call)).await;
+    };
+
+    let (ahead, ()) = join!(holder, burst);
+    assert!(ahead < BURST / 2, "{ahead} acquires were served before the release");
 }
 
 #[tokio::test]
