@@ -124,26 +124,25 @@ test("callers that give up while they are held back cost no statement, and learn
   assert.deepEqual(new Set(results.slice(1).map(({ reason }) => reason.cause.kind)), new Set(["overloaded"]));
 });
 
-test("the oldest acquire goes first, but the newest once another has given up", limit, async (t) => {
+test("the oldest acquire goes first, but the newest once the oldest has given up", limit, async (t) => {
   const store = postgres(await pgClient(t), quiet);
   await newLock(store).acquire();
 
-  const orderOf = async (meanwhile) => {
+  // The first is sent at once, and the others are held back.
+  const orderWithout = async (givesUp) => {
     const order = [];
-    const acquires = [0, 1, 2, 3].map((number) =>
-      newLock(store)
-        .acquire()
-        .then(() => order.push(number)),
-    );
-    await meanwhile();
-    await Promise.all(acquires);
+    const callers = Array.from({ length: 5 }, () => new AbortController());
+    const acquires = callers.map(async ({ signal }, number) => {
+      await newLock(store, signal).acquire();
+      order.push(number);
+    });
+    callers[givesUp].abort();
+    await Promise.allSettled(acquires);
     return order;
   };
-  const giveUp = () => assert.rejects(newLock(store, AbortSignal.abort()).acquire(), { failure: { kind: "notSent" } });
 
-  assert.deepEqual(await orderOf(() => {}), [0, 1, 2, 3]);
-  assert.deepEqual(await orderOf(giveUp), [0, 3, 2, 1]);
-  assert.deepEqual(await orderOf(() => {}), [0, 1, 2, 3]);
+  assert.deepEqual(await orderWithout(1), [0, 4, 3, 2]);
+  assert.deepEqual(await orderWithout(2), [0, 1, 3, 4]);
 });
 
 /** Runs `work` while another transaction has the row of `fence`. */

@@ -10,7 +10,7 @@ import { createClient, createClientPool, createCluster, createSentinel } from "r
 import { createClient as createClient4 } from "redis4";
 import { LockManager, memory, postgres, redis, redlock } from "tenure";
 
-import { WAKE_UP, cases } from "./behaviour/cases.mjs";
+import { BURST, WAKE_UP, cases } from "./behaviour/cases.mjs";
 import { quiet } from "./behaviour/helpers.mjs";
 import { TOKEN, bridge } from "./redis-bridge.mjs";
 
@@ -109,7 +109,8 @@ const all = { ...cases, "the store excludes the command, both ways": excludesThe
 
 describe("behaviour", { concurrency: 2 }, () => {
   for (const [number, [behaviour, check]] of Object.entries(all).entries()) {
-    describe(behaviour, { concurrency: check === excludesTheCommand ? 3 : true }, () => {
+    const isHeavy = behaviour === BURST || check === excludesTheCommand;
+    describe(behaviour, { concurrency: isHeavy ? 3 : true }, () => {
       for (const [index, [title, [connect, address, wakes = true]]] of Object.entries(stores).entries()) {
         if ((behaviour === WAKE_UP && !wakes) || (check === excludesTheCommand && !address)) continue;
         const run = () => check(() => connect(number), `case-${index}-${number}-`, address);

@@ -102,8 +102,8 @@ export class Backlog<Turn> {
 }
 
 /**
- * Requests of one urgency, oldest first. Once one has given up, the oldest is always about to, so that its reply would
- * serve nobody. The newest then goes first, until the lane is empty.
+ * Requests of one urgency, oldest first. Once the oldest has given up, the next is about to as well, so that its reply
+ * would serve nobody. The newest then goes first, until the lane is empty.
  */
 class Lane<Turn> {
   size = 0;
@@ -127,7 +127,7 @@ class Lane<Turn> {
   }
 
   giveUp(entry: Entry<Turn>, error: unknown): void {
-    this.#isNewestFirst = true;
+    if (entry === this.#entries[0]) this.#isNewestFirst = true;
     entry.fail(error);
   }
 

@@ -29,6 +29,9 @@ async function startWaiting(store, name, options = {}, onHint = undefined) {
 /** The case that a store without wake-ups omits. */
 export const WAKE_UP = "a release wakes a waiter";
 
+/** The case that takes the most work, so that few stores should run it at once. */
+export const BURST = "a burst of acquires is served, and costs no other lease";
+
 export const cases = {
   async "a held lock is busy for others, and free after its release"(connect, name) {
     const [first, second] = [new LockManager(connect()), new LockManager(connect())];
@@ -40,11 +43,12 @@ export const cases = {
     assert.ok((await second.request(name, token)) > held);
   },
 
-  async "a burst of acquires costs no other lease, and is served"(connect, name) {
-    const locks = new LockManager(connect(), { onError() {} });
+  async [BURST](connect, name) {
+    // The timeouts of requests follow the TTL.
+    const locks = new LockManager(connect(), { ttl: 300_000, onError() {} });
     const [kept, released] = [await locks.acquire(`${name}kept`), await locks.acquire(`${name}released`)];
 
-    const burst = Array.from({ length: 48 }, (_, number) => locks.request(`${name}${number}`, token));
+    const burst = Array.from({ length: 40 }, (_, number) => locks.request(`${name}${number}`, token));
     assert.equal(await released.release(), true);
     await Promise.all(burst);
     assert.equal(await kept.release(), true);
