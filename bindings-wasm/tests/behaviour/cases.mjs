@@ -44,14 +44,16 @@ export const cases = {
   },
 
   async [BURST](connect, name) {
-    // The timeouts of requests follow the TTL.
-    const locks = new LockManager(connect(), { ttl: 300_000, onError() {} });
+    const locks = new LockManager(connect(), { onError() {} });
     const [kept, released] = [await locks.acquire(`${name}kept`), await locks.acquire(`${name}released`)];
+    const releasedToken = released.token;
 
     const burst = Array.from({ length: 40 }, (_, number) => locks.request(`${name}${number}`, token));
-    assert.equal(await released.release(), true);
-    await Promise.all(burst);
-    assert.equal(await kept.release(), true);
+    await Promise.all([released.release(), ...burst]);
+
+    assert.ok((await locks.request(released.name, token)) > releasedToken);
+    assert.equal(kept.signal.aborted, false);
+    await kept.release();
   },
 
   async "contending clients hold the lock one at a time, with rising tokens"(connect, name) {
