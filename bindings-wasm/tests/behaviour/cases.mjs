@@ -29,6 +29,9 @@ async function startWaiting(store, name, options = {}, onHint = undefined) {
 /** The case that a store without wake-ups omits. */
 export const WAKE_UP = "a release wakes a waiter";
 
+/** The case that takes the most work, so that few stores should run it at once. */
+export const BURST = "a burst of acquires is served, and costs no other lease";
+
 export const cases = {
   async "a held lock is busy for others, and free after its release"(connect, name) {
     const [first, second] = [new LockManager(connect()), new LockManager(connect())];
@@ -38,6 +41,19 @@ export const cases = {
     assert.equal(await first.acquire(name, once), null);
     assert.equal(await lease.release(), true);
     assert.ok((await second.request(name, token)) > held);
+  },
+
+  async [BURST](connect, name) {
+    const locks = new LockManager(connect(), { onError() {} });
+    const [kept, released] = [await locks.acquire(`${name}kept`), await locks.acquire(`${name}released`)];
+    const releasedToken = released.token;
+
+    const burst = Array.from({ length: 40 }, (_, number) => locks.request(`${name}${number}`, token));
+    await Promise.all([released.release(), ...burst]);
+
+    assert.ok((await locks.request(released.name, token)) > releasedToken);
+    assert.equal(kept.signal.aborted, false);
+    await kept.release();
   },
 
   async "contending clients hold the lock one at a time, with rising tokens"(connect, name) {
