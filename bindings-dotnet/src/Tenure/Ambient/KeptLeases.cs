@@ -111,7 +111,7 @@ internal sealed class KeptLeases
         {
             if (byName.Count == 0)
                 return null;
-            var listed = string.Join(", ", byName.Keys.Take(MaxListedNames).Select(key => $"\"{key.Name}\""));
+            var listed = string.Join(", ", byName.Keys.Take(MaxListedNames).Select(key => Quoting.Quote(key.Name)));
             return byName.Count > MaxListedNames ? $"{listed} and {byName.Count - MaxListedNames} more" : listed;
         }
     }
@@ -150,7 +150,7 @@ internal sealed class KeptLeases
     }
 
     private static LeaseLostException Describe(IKept lease, Outcome loss) =>
-        new($"the transaction kept the lock \"{lease.Request.Members[0].Name}\", but {loss.Message}", loss.Code);
+        new($"the transaction kept the lock {Quoting.Quote(lease.Request.Members[0].Name)}, but {loss.Message}", loss.Code);
 
     private void Decide(bool commits)
     {

@@ -17,7 +17,7 @@ internal static class Reuse
         var name = kept.Request.Members[0].Name;
         var isSameJob = IsSameJob(request, kept);
         if (isSameJob && (kept.IsDone || request.Schedule!.IsRecordedFirst))
-            return new(Status.AlreadyDone, $"the job \"{name}\" has already run in this transaction", Code: null);
+            return new(Status.AlreadyDone, $"the job {Quoting.Quote(name)} has already run in this transaction", Code: null);
 
         // Only the library's own acquire can check another period, or publish a leader.
         var fits = request.HasMembersOf(kept.Request)
