@@ -77,6 +77,8 @@ for (const [title, connect] of Object.entries(stores)) {
     const [kept, released] = [newLock(store), newLock(store)];
     await kept.acquire();
     await released.acquire();
+    // A connection that is still opening would be slower than those of the burst.
+    await Promise.all(Array.from({ length: 40 }, () => newLock(store).acquire()));
 
     let answered = 0;
     const burst = Array.from({ length: BURST }, async () => {

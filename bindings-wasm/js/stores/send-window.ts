@@ -1,6 +1,8 @@
 // Limits the requests in flight on a client that would queue them out of sight, where a renewal could not pass them.
+import { duringFirstConnect } from "../runtime/first-connect.js";
 import { IN_WORKER } from "../runtime/workers.js";
 import { Backlog, type Sendable, type Urgency, urgencyOf } from "./backlog.js";
+import { CONNECT_TIMEOUT } from "./timeouts.js";
 
 const FIRST_WIDTH = 32;
 const MIN_WIDTH = 8;
@@ -29,11 +31,17 @@ export class SendWindow {
   run<T>(call: Sendable, send: () => Promise<T>, urgency: Urgency = urgencyOf(call)): Promise<T> {
     // A Worker's runtime cancels requests without notice, and those would keep their room.
     if (urgency === "renewal" || IN_WORKER) return send();
-    if (!this.#hasRoom(urgency)) return this.#backlog.wait(call, urgency).then(() => this.#send(urgency, send));
+    if (!this.#hasRoom(urgency)) return this.#wait(call, urgency).then(() => this.#send(urgency, send));
 
     call.admit?.();
     this.#inFlight[urgency]++;
     return this.#send(urgency, send);
+  }
+
+  #wait(call: Sendable, urgency: Urgency): Promise<void> {
+    const waiting = this.#backlog.wait(call, urgency);
+    const hasAnswered = this.#baseline < Infinity;
+    return hasAnswered ? waiting : duringFirstConnect(waiting, call.signal, CONNECT_TIMEOUT);
   }
 
   #hasRoom(urgency: Urgency): boolean {

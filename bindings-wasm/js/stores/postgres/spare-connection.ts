@@ -23,7 +23,7 @@ const RETRY_PAUSE = 1_000;
  * @internal
  */
 export class SpareConnection {
-  /** Called when `take` would succeed again. */
+  /** Called when `take` is worth another call. */
   onIdle: (() => void) | undefined;
   readonly #pool: PgPool;
   readonly #notices: NoticeLog;
@@ -127,9 +127,11 @@ export class SpareConnection {
     this.#notices.watch(client);
 
     const release = (error?: unknown) => {
-      if (!this.is(pooled)) return;
-      this.#isTaken = false;
-      if (error || this.#closesWhenIdle) close();
+      // It may have failed meanwhile.
+      if (this.is(pooled)) {
+        this.#isTaken = false;
+        if (error || this.#closesWhenIdle) close();
+      }
       this.onIdle?.();
     };
     const pooled = Object.assign(client, { release }) as unknown as Pooled;

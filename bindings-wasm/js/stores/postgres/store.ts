@@ -15,6 +15,9 @@ import type { PostgresJs } from "./postgres-js.js";
 import { connectTimeoutOf, timeoutWarning } from "./timeouts.js";
 import { wakeUpsOf } from "./wake-ups.js";
 
+/** How long the record of a period may wait for its row beside the renewals, in µs. Its caller then tries again. */
+const ROW_TIMEOUT = 500_000;
+
 /** A store in PostgreSQL's lease table. */
 export interface PostgresStore extends Store {
   /**
@@ -119,8 +122,10 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
         readersHaveNoHolder: false,
       },
     },
-    raiseFence: (resource, token, signal) =>
-      database.run("postgres_fence", { resource, token }, sender({ signal }, false)),
+    raiseFence(resource, token, signal) {
+      const timeout = database.carriesRenewals ? ROW_TIMEOUT : undefined;
+      return database.run("postgres_fence", { resource, token, timeout }, sender({ signal }, false));
+    },
     leaders: {
       async proclaim(lock, leader, value, signal) {
         await database.run("postgres_leader", { lock, leader, value }, sender({ signal }, false));
