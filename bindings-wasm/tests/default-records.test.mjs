@@ -223,11 +223,13 @@ function watchedPool() {
     }
   }
 
-  const watched = new pg.Pool({ connectionString: database.url }).on("connect", (client) => {
-    const query = client.query.bind(client);
-    client.query = (text, values) => watch(query, text, values);
-  });
-  return { watched, seen };
+  // The connection beside a full pool has this class too.
+  class Client extends pg.Client {
+    query(text, values) {
+      return watch((...statement) => super.query(...statement), text, values);
+    }
+  }
+  return { watched: new pg.Pool({ connectionString: database.url, Client }), seen };
 }
 
 /** Holds `total` leases through three renewals. `sent` returns how many requests the server has had. */
