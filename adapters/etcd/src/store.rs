@@ -152,8 +152,9 @@ impl Store for EtcdStore {
     fn execute<'a>(&'a self, call: Call<'a>) -> Executing<'a> {
         let Shared { client, attempts, acquires, .. } = &*self.0;
         Box::pin(async move {
+            let deadline = deadline(call.time_left);
             let _admitted = acquires.admit(&call, client.address()).await?;
-            attempts.execute(client, self.1, call, deadline(call.time_left)).await
+            attempts.execute(client, self.1, call, deadline).await
         })
     }
 

@@ -38,7 +38,7 @@ impl Admin for Shared {
             let connection = session.connection();
             connection.ready(timeouts::DEFAULT).await?;
             let data = [connection.label(), b" ", info.encode().as_bytes()].concat();
-            let recorded = connection.client().set_data(&place, &data, None);
+            let recorded = async { connection.client().set_data(&place, &data, None).await };
             self.with_timeout(&place, if_node_exists(recorded)).await.map(drop)
         })
     }
@@ -83,7 +83,8 @@ impl Admin for Shared {
                 return Err(StoreError::unsupported(format!("nothing was freed: {warning}")));
             }
             // The name has the holder's nonce and a sequence number, so it identifies this grant.
-            let deleted = client.delete(&format!("{}/{}", path.as_str(), holder.place), None);
+            let node = format!("{}/{}", path.as_str(), holder.place);
+            let deleted = async { client.delete(&node, None).await };
             Ok(match self.with_timeout(path.as_str(), if_node_exists(deleted)).await? {
                 Some(()) => BreakOutcome::Freed { remaining: None },
                 None => BreakOutcome::NotHeld,

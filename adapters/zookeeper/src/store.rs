@@ -278,7 +278,8 @@ impl Shared {
         Ok(holder::status(lock.clone(), &found))
     }
 
-    /// Runs a request about `node`, or nodes below it, that no state machine times.
+    /// Runs a request about `node`, or nodes below it, that no state machine times. It must send
+    /// nothing before it is polled, unlike the client's own futures.
     pub(crate) async fn with_timeout<T>(
         &self,
         node: &str,

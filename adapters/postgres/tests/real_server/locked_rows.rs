@@ -27,7 +27,12 @@ async fn renews_beside_blocked_fence_calls(database: &Database, store: &impl Sto
 
     let blocked = join_all((0..CALLERS).map(|_| fences.install(b"doc", token(2))));
     let others = async {
-        database.waits_for_row().await;
+        // On a slow machine, the callers may have given up before one is seen waiting.
+        let retrying = async { while fences.install(b"doc", token(2)).await.is_err() {} };
+        tokio::select! {
+            () = database.waits_for_row() => {}
+            () = retrying => panic!("a fence call passed the locked row"),
+        }
         let renewed = timeout(PATIENCE, execute(store, &held, renew(1))).await.unwrap();
         assert_eq!(renewed.unwrap(), Reply::Renewed { term: TTL });
         fences.install(b"another", token(1)).await.unwrap();
