@@ -51,7 +51,7 @@ async function capacityOf(locks) {
 }
 
 /** Starts `rate` requests a second. Returns how many were served in each period, and the errors of the others. */
-async function offer(locks, rate, patience) {
+async function offer(locks, rate, timeout) {
   const served = Array.from({ length: PERIODS }, () => 0);
   const requests = [];
   const started = performance.now();
@@ -60,7 +60,7 @@ async function offer(locks, rate, patience) {
 
   while (elapsed() < PERIODS * PERIOD) {
     while (requests.length < (elapsed() / 1_000) * rate) {
-      const request = locks.request(newName(), { signal: AbortSignal.timeout(patience) }, () => void count());
+      const request = locks.request(newName(), { signal: AbortSignal.timeout(timeout) }, () => void count());
       requests.push(request.catch((error) => error));
     }
     await sleep(10);
@@ -68,12 +68,12 @@ async function offer(locks, rate, patience) {
   return { served: served.slice(0, PERIODS), errors: (await Promise.all(requests)).filter(Boolean) };
 }
 
-for (const [factor, patience] of [
+for (const [factor, timeout] of [
   [2, 10_000],
   [10, 10_000],
   [10, 1_000],
 ]) {
-  test(`at ${factor} times its capacity, a pool serves callers that wait for ${patience} ms`, limit, async (t) => {
+  test(`at ${factor} times its capacity, a pool serves callers that wait for ${timeout} ms`, limit, async (t) => {
     const pool = await farPool(t);
     let connections = 0;
     pool.on("connect", () => connections++);
@@ -81,7 +81,7 @@ for (const [factor, patience] of [
     const lease = await locks.acquire(newName());
     const capacity = await capacityOf(locks);
 
-    const { served, errors } = await offer(locks, factor * capacity, patience);
+    const { served, errors } = await offer(locks, factor * capacity, timeout);
     const share = served.reduce((sum, count) => sum + count) / ((capacity * PERIODS * PERIOD) / 1_000);
     const named = errors.filter(({ cause }) => cause?.kind === "overloaded").length;
     console.log(

@@ -12,7 +12,7 @@ use crate::{asking::*, database::Database};
 
 /// One after another, so many calls wait for 30 s.
 const CALLERS: usize = 60;
-const PATIENCE: Duration = Duration::from_secs(15);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
 
 const SESSIONS: &str = "SELECT count(*) FROM pg_stat_activity \
                         WHERE datname = current_database() AND backend_type = 'client backend'";
@@ -33,7 +33,7 @@ async fn renews_beside_blocked_fence_calls(database: &Database, store: &impl Sto
             () = database.waits_for_row() => {}
             () = retrying => panic!("a fence call passed the locked row"),
         }
-        let renewed = timeout(PATIENCE, execute(store, &held, renew(1))).await.unwrap();
+        let renewed = timeout(REPLY_TIMEOUT, execute(store, &held, renew(1))).await.unwrap();
         assert_eq!(renewed.unwrap(), Reply::Renewed { term: TTL });
         fences.install(b"another", token(1)).await.unwrap();
         assert_eq!(execute(store, &held, release(1)).await.unwrap(), Reply::Released);
