@@ -165,6 +165,15 @@ describe("a slow connect", { concurrency: true }, () => {
     ]);
   });
 
+  for (const [when, delay] of Object.entries({ "late in the first attempt": 4_200, "after it": 5_500 })) {
+    test(`that ends ${when} fails none of more tries than a store sends at once`, limit, async (t) => {
+      const link = Object.assign(await linkTo(t, cache.port), { holding: true });
+      const store = redis(`redis://${link.host}?connect_timeout=80`, quiet);
+      const tries = Array.from({ length: 40 }, (_, number) => take(store, `${when} ${number}`, { ifAvailable: true }));
+      await Promise.all([...tries, sleep(delay).then(link.resume)]);
+    });
+  }
+
   const singleAttempts = {
     "a try": async ([url]) => assert.ok(await take(url, "a", { ifAvailable: true })),
     "a try on RedLock": async (urls) => assert.ok(await take(redlock(urls, quiet), "a", { ifAvailable: true })),

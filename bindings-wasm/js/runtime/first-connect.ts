@@ -13,10 +13,15 @@ const connectTimeouts = /* @__PURE__ */ sharedByCopies("connectTimeouts", new We
 
 /** Passes on `waiting`, a request's wait for its store's first connect, which fails when `signal` aborts. */
 export function duringFirstConnect<T>(waiting: Promise<T>, signal: AbortSignal, connectTimeout: number): Promise<T> {
-  const mark = (error: unknown) => signal.aborted && connectTimeouts.set(Object(error), connectTimeout);
+  const mark = (error: unknown) => signal.aborted && blameFirstConnect(error, connectTimeout);
   waiting.catch(mark);
   // A driver whose timer is late reports the signal's reason, and not the store's error.
   return waiting.finally(whenAborted(signal, () => mark(signal.reason)));
+}
+
+/** Notes that a request has failed with `error` because its store's first connect took its time. */
+export function blameFirstConnect(error: unknown, connectTimeout: number): void {
+  connectTimeouts.set(Object(error), connectTimeout);
 }
 
 /** Makes one attempt, not counting those that time out during the store's first connect. They sent nothing. */

@@ -1,5 +1,5 @@
 // Limits the requests in flight on a client that would queue them out of sight, where a renewal could not pass them.
-import { duringFirstConnect } from "../runtime/first-connect.js";
+import { blameFirstConnect, duringFirstConnect } from "../runtime/first-connect.js";
 import { IN_WORKER } from "../runtime/workers.js";
 import { Backlog, type Sendable, type Urgency, urgencyOf } from "./backlog.js";
 import { CONNECT_TIMEOUT } from "./timeouts.js";
@@ -41,7 +41,11 @@ export class SendWindow {
   #wait(call: Sendable, urgency: Urgency): Promise<void> {
     const waiting = this.#backlog.wait(call, urgency);
     const hasAnswered = this.#baseline < Infinity;
-    return hasAnswered ? waiting : duringFirstConnect(waiting, call.signal, CONNECT_TIMEOUT);
+    if (hasAnswered) return waiting;
+
+    // The connect may also end so late that the request is refused before its timeout.
+    waiting.catch((error: unknown) => blameFirstConnect(error, CONNECT_TIMEOUT));
+    return duringFirstConnect(waiting, call.signal, CONNECT_TIMEOUT);
   }
 
   #hasRoom(urgency: Urgency): boolean {
