@@ -3,7 +3,7 @@
 //! A *block* is the application's code, which runs in the transaction once the fence has admitted
 //! the token. A call inside a block would wait for that block if they need the same fence.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use crate::fenced_queue::FencedQueue;
 
@@ -64,7 +64,8 @@ impl OpenBlock {
     /// Returns whether this block has checked one of the fences `names`.
     #[must_use]
     pub fn has_any(&self, names: &[&[u8]]) -> bool {
-        self.names.iter().any(|name| names.contains(&&**name))
+        let wanted: HashSet<_> = names.iter().copied().collect();
+        self.names.iter().any(|name| wanted.contains(&**name))
     }
 }
 
