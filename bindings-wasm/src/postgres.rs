@@ -171,7 +171,8 @@ dialect! {
         question: PostgresOffer,
         exchange: Exchange<SqlStatement, SqlResponse>,
     ) -> Result<Option<Token>, Stop> {
-        let started = fence::install(question.resource.as_bytes(), question.token, question.timeout);
+        let PostgresOffer { resource, token, timeout } = question;
+        let started = fence::install(resource.as_bytes(), token, timeout);
         Ok(run(started, exchange)?.err().map(|stale| stale.highest))
     }
 

@@ -46,9 +46,21 @@ const plainClients = {
 };
 const clients = { ...plainClients, "a pg.Pool": pgPool };
 
+/** Returns a `fetch` that queues what exceeds six requests, as a browser does. */
+function browsersFetch() {
+  const lanes = Array.from({ length: 6 }, () => Promise.resolve());
+  let count = 0;
+  return (...request) => {
+    const lane = count++ % lanes.length;
+    const response = lanes[lane].then(() => fetch(...request));
+    lanes[lane] = response.catch(() => {});
+    return response;
+  };
+}
+
 const stores = {
   Redis: () => redis(redisServer.url, quiet),
-  etcd: () => etcd(`http://${etcdServer.host}`, quiet),
+  etcd: () => etcd(`http://${etcdServer.host}`, { ...quiet, fetch: browsersFetch() }),
 };
 for (const [title, connect] of Object.entries(clients)) stores[title] = async (t) => postgres(await connect(t), quiet);
 
@@ -180,14 +192,23 @@ for (const [title, connect] of Object.entries(clients)) {
   });
 }
 
-test("the session's lock_timeout limits a fence call that waits in slices", limit, async (t) => {
-  const client = await pgClient(t, { lock_timeout: 1_000 });
-  postgres(client, quiet);
+for (const setting of ["lock_timeout", "statement_timeout"]) {
+  test(`the session's ${setting} limits a fence call that waits in slices`, limit, async (t) => {
+    const client = await pgClient(t, { [setting]: 5_000 });
+    postgres(client, quiet);
 
-  const fence = new PostgresFence("limited");
-  await whileAdmitted(t, fence, async () => {
-    const started = performance.now();
-    await assert.rejects(fence.install(client, 2n), { code: "55P03" });
-    assert.ok(performance.now() - started >= 1_000);
+    const fence = new PostgresFence(setting);
+    await whileAdmitted(t, fence, async () => {
+      const started = performance.now();
+      await assert.rejects(fence.install(client, 2n), { code: "55P03" });
+      assert.ok(performance.now() - started >= 5_000);
+    });
   });
+}
+
+test("on a pg.Client, the record of a period gives up on a locked row", limit, async (t) => {
+  const store = postgres(await pgClient(t), quiet);
+  await whileAdmitted(t, new PostgresFence("period"), () =>
+    assert.rejects(store.raiseFence("period", 2n, AbortSignal.timeout(100_000)), { code: "55P03" }),
+  );
 });

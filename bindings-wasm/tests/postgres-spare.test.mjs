@@ -90,6 +90,23 @@ test("it is opened again after the server has ended it", limit, async (t) => {
   });
 });
 
+test("a renewal that waits for it is sent although it fails in use", limit, async (t) => {
+  const { pool, created } = newPool(t);
+  const [first, second] = [1, 2].map((number) => lockOn(postgres(pool, quiet), `${t.name} ${number}`));
+  await first.acquire();
+  await second.acquire();
+
+  await whileFull(pool, async () => {
+    await first.renew();
+    const inFlight = first.renew();
+    const waiting = second.renew();
+    created.at(-1).connection.stream.destroy();
+
+    await assert.rejects(inFlight, { kind: "unreachable" });
+    assert.equal(await waiting, "renewed");
+  });
+});
+
 for (const [owner, close] of Object.entries({ pool: (pool) => pool.end(), store: (_, store) => store.close() })) {
   test(`it is closed with the ${owner}`, limit, async (t) => {
     const { pool, created } = newPool(t);

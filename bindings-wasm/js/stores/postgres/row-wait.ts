@@ -11,12 +11,13 @@ const SLICE: Micros = 100_000;
 /** The pause between two statements, in ms. */
 const PAUSE = 200;
 
-/** The session's `lock_timeout` in ms, or 0. */
-const LOCK_TIMEOUT = "SELECT setting FROM pg_settings WHERE name = 'lock_timeout' AND random() >= 0";
+/** The shortest of the session's timeouts that would end one long wait, in ms. */
+const SESSION_LIMIT = `SELECT min(nullif(setting::integer, 0)) FROM pg_settings
+  WHERE name IN ('lock_timeout', 'statement_timeout') AND random() >= 0`;
 
 /**
  * On a client whose renewals would wait behind that statement, it waits in short slices, and they pass in between. The
- * session's `lock_timeout` then limits the sum.
+ * session's timeouts then limit the sum.
  * @internal
  */
 export async function waitingForRow<T>(
@@ -35,14 +36,14 @@ export async function waitingForRow<T>(
       return await send(query, SLICE);
     } catch (error) {
       if ((error as { code?: string }).code !== LOCKED) throw error;
-      limit ??= await lockTimeoutOf(query);
+      limit ??= await sessionLimitOf(query);
       if (performance.now() - started > limit) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE));
   }
 }
 
-async function lockTimeoutOf(query: Query): Promise<number> {
-  const { rows } = await query(LOCK_TIMEOUT, []);
+async function sessionLimitOf(query: Query): Promise<number> {
+  const { rows } = await query(SESSION_LIMIT, []);
   return Number(Object.values(rows[0])[0]) || Infinity;
 }
