@@ -97,6 +97,8 @@ for (const [title, connect] of Object.entries(stores)) {
       await newLock(store).acquire();
       answered++;
     });
+    // An acquire takes more microtasks to reach the client. No reply arrives meanwhile.
+    await new Promise(process.nextTick);
     const replies = await Promise.all([kept.renew(), released.release()]);
     const ahead = answered;
     await Promise.all(burst);
