@@ -4,6 +4,8 @@
 --   record: stores ARGV[4] for the nonce ARGV[3], if that holds the lock.
 --   forget: deletes the record of the nonce ARGV[3].
 --   break:  frees the grant with the token ARGV[3].
+-- Tenure's other keys have the lock's prefix.
+local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
 local verb, records, named = ARGV[1], prefix .. ARGV[2], ARGV[3]
 if verb == 'forget' then
     local deleted = try('DEL', records .. named)

@@ -8,7 +8,7 @@
 use tenure_core::{RequestKind, Seniority};
 
 use super::{
-    Answer, Arg, CHANNEL, ErrorReply, Namespace, Script,
+    Answer, Arg, ErrorReply, Namespace, Script,
     conversation::time_to_live,
     fallback::Unavailable,
     is_reserved,
@@ -42,8 +42,7 @@ pub fn write<'a>(
         arg(&namespace.key_of(lock));
     }
 
-    // Its arguments: the channel, the kind of tokens, and a nonce and a TTL for each request.
-    arg(&[prefix, CHANNEL.into()]);
+    // Its arguments: the kind of tokens, and a nonce and a TTL for each request.
     arg(&[if namespace.has_clock_tokens() { "clock" } else { "counter" }.into()]);
     for (_, request) in requests {
         arg(&[request.nonce().into()]);
@@ -90,7 +89,7 @@ pub fn read(answer: Answer<'_>, count: usize) -> Outcome<'_> {
                 _ => Outcome::Unknown,
             }
         }
-        Answer::Text(_) | Answer::Error(_) | Answer::Subscribed | Answer::Other => Outcome::Unknown,
+        Answer::Text(_) | Answer::Error(_) | Answer::Other => Outcome::Unknown,
     }
 }
 

@@ -10,29 +10,17 @@ const MAX_PARAMS: usize = 8;
 /// The longest generated argument. It fits a nonce in hexadecimal.
 const MAX_INLINE_LEN: usize = 32;
 
-/// A Redis command: an array of byte strings, starting with the command's name.
+/// A command that runs a script: an array of byte strings, starting with the command's name.
 #[derive(Clone)]
 pub struct Command<'a> {
-    verb: Verb,
+    script: Script,
+    /// Whether it is an `EVAL`, which sends the script's text. `EVALSHA` fails with `NOSCRIPT` unless
+    /// the server has cached the script.
+    includes_script: bool,
+    key_count: u8,
     /// The script's keys, followed by its arguments.
     rest: [Arg<'a>; MAX_PARAMS],
     len: usize,
-}
-
-/// The start of a command: its name, and for a script its text or hash and the number of keys.
-#[derive(Clone, Copy)]
-enum Verb {
-    /// `EVALSHA`, which fails with `NOSCRIPT` unless the server has cached the script.
-    Run {
-        script: Script,
-        keys: u8,
-    },
-    /// `EVAL`, which sends the script's text.
-    LoadAndRun {
-        script: Script,
-        keys: u8,
-    },
-    Subscribe,
 }
 
 impl<'a> Command<'a> {
@@ -41,18 +29,18 @@ impl<'a> Command<'a> {
 
     /// Returns the command's name, followed by its arguments.
     pub fn args(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
-        let count = |keys| match keys {
+        let count = match self.key_count {
             1 => "1",
             2 => "2",
             _ => "3",
         };
-        let (head, head_len) = match self.verb {
-            Verb::Run { script, keys } => (["EVALSHA", script.sha1, count(keys)], 3),
-            Verb::LoadAndRun { script, keys } => (["EVAL", script.source, count(keys)], 3),
-            Verb::Subscribe => (["SUBSCRIBE", "", ""], 1),
+        let head = if self.includes_script {
+            ["EVAL", self.script.source, count]
+        } else {
+            ["EVALSHA", self.script.sha1, count]
         };
-        (0..self.len.saturating_add(head_len)).map(move |at| {
-            let arg = match at.checked_sub(head_len) {
+        (0..self.len.saturating_add(head.len())).map(move |at| {
+            let arg = match at.checked_sub(head.len()) {
                 Some(at) => self.rest.get(at).map(Arg::as_bytes),
                 None => head.get(at).map(|arg| arg.as_bytes()),
             };
@@ -75,60 +63,41 @@ impl<'a> Command<'a> {
         let mut rest = [Arg::borrowed(b""); MAX_PARAMS];
         // As a `for` loop, this compiles to `memmove`, which costs firmware 1.6 KiB of flash.
         rest.iter_mut().zip(keys.iter().chain(args)).for_each(|(slot, arg)| *slot = *arg);
-        let verb = Verb::Run { script, keys: u8::try_from(keys.len()).unwrap_or(0) };
-        Self { verb, rest, len: keys.len().saturating_add(args.len()) }
-    }
-
-    pub(super) const fn subscribe(channel: &'static str) -> Self {
-        let mut rest = [Arg::borrowed(b""); MAX_PARAMS];
-        rest[0] = Arg::borrowed(channel.as_bytes());
-        Self { verb: Verb::Subscribe, rest, len: 1 }
+        let key_count = u8::try_from(keys.len()).unwrap_or(0);
+        let len = keys.len().saturating_add(args.len());
+        Self { script, includes_script: false, key_count, rest, len }
     }
 
     /// Returns whether it runs the script with this hash.
     pub(super) fn runs(&self, sha1: &str) -> bool {
-        match self.verb {
-            Verb::Run { script, .. } | Verb::LoadAndRun { script, .. } => script.sha1 == sha1,
-            Verb::Subscribe => false,
-        }
+        self.script.sha1 == sha1
     }
 
     pub(super) fn keys(&self) -> &[Arg<'a>] {
-        self.rest.get(..self.key_count()).unwrap_or_default()
+        self.rest.get(..usize::from(self.key_count)).unwrap_or_default()
     }
 
     pub(super) fn keys_mut(&mut self) -> &mut [Arg<'a>] {
-        let count = self.key_count();
-        self.rest.get_mut(..count).unwrap_or_default()
+        self.rest.get_mut(..usize::from(self.key_count)).unwrap_or_default()
     }
 
     /// Sets an argument after the keys, counted from 0. Missing ones before it are empty.
     pub(super) fn set_arg(&mut self, index: usize, arg: Arg<'a>) {
-        let index = index.saturating_add(self.key_count());
+        let index = index.saturating_add(self.key_count.into());
         if let Some(slot) = self.rest.get_mut(index) {
             *slot = arg;
             self.len = self.len.max(index.saturating_add(1));
         }
     }
 
-    fn key_count(&self) -> usize {
-        match self.verb {
-            Verb::Run { keys, .. } | Verb::LoadAndRun { keys, .. } => keys.into(),
-            Verb::Subscribe => 0,
-        }
-    }
-
     /// Makes the command send the script's text instead of its hash.
     pub(super) const fn include_script(&mut self) {
-        if let Verb::Run { script, keys } = self.verb {
-            self.verb = Verb::LoadAndRun { script, keys };
-        }
+        self.includes_script = true;
     }
 
     /// Returns a copy that sends the script's text, or `None` if this is not an `EVALSHA`.
     pub(super) fn with_script(&self) -> Option<Self> {
-        let Verb::Run { script, keys } = self.verb else { return None };
-        Some(Self { verb: Verb::LoadAndRun { script, keys }, ..self.clone() })
+        (!self.includes_script).then(|| Self { includes_script: true, ..self.clone() })
     }
 }
 

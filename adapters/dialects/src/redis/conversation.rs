@@ -4,13 +4,13 @@ use tenure_core::{Promise, Reply, RequestKind, Token};
 
 use super::resp::Value;
 pub(super) use super::resp::number;
-use super::{Arg, CHANNEL, Command, DialectError, ErrorReply, Layout, Script, is_reserved};
+use super::{Arg, Command, DialectError, ErrorReply, Layout, Script, is_reserved};
 
 /// Starts a state machine's `request` for `lock`.
 ///
-/// `Watch` subscribes to [`CHANNEL`]. Send it once for each connection, on one that can receive
-/// pushed messages. `Unwatch` is `Done` immediately, because other locks may still need the
-/// subscription.
+/// `Watch` is [`Unsupported`](DialectError::Unsupported), which leaves the waiter polling, and `Unwatch`
+/// is `Done` immediately. For wake-ups, answer `Watch` yourself once you have subscribed to the lock's
+/// [channel](super::Namespace::channel_of), and read its messages with [`woken`](super::woken).
 #[must_use]
 pub fn start(
     layout: Layout,
@@ -95,8 +95,6 @@ pub enum Answer<'v> {
     Text(&'v [u8]),
     /// An error, without the leading `-`.
     Error(&'v [u8]),
-    /// The confirmation of a subscription.
-    Subscribed,
     /// Any other reply.
     Other,
 }
@@ -106,11 +104,6 @@ impl<'v> From<Value<'v>> for Answer<'v> {
         match value {
             Value::Text(text) => Self::Text(text),
             Value::Error(line) => Self::Error(line),
-            Value::Push(items) | Value::Array(items)
-                if items.iter().next() == Some(Value::Text(b"subscribe")) =>
-            {
-                Self::Subscribed
-            }
             Value::Push(_)
             | Value::Array(_)
             | Value::Map(_)
@@ -136,11 +129,7 @@ impl Ask for RequestKind {
     type Reply = Reply;
 
     fn read(&self, answer: Answer<'_>) -> Option<Reply> {
-        let text = match (self, answer) {
-            (Self::Watch { .. }, Answer::Subscribed) => return Some(Reply::Watching),
-            (_, Answer::Text(text)) => text,
-            _ => return None,
-        };
+        let Answer::Text(text) = answer else { return None };
         let (verdict, first, second) = raw_fields(text);
         let verdict =
             one_of(verdict, &["granted", "busy", "queued", "wait", "renewed", "released", "gone"]);
@@ -234,9 +223,9 @@ pub fn command(
             Command::run(Script::RENEW, [key], [nonce.into(), time_to_live(term)?])
         }
         RequestKind::Release { nonce } => Command::run(Script::RELEASE, [key], [nonce.into()]),
-        RequestKind::Watch { .. } => Command::subscribe(CHANNEL),
         RequestKind::Unwatch { .. } => return Ok(None),
-        RequestKind::Enqueue { .. }
+        RequestKind::Watch { .. }
+        | RequestKind::Enqueue { .. }
         | RequestKind::Claim { .. }
         | RequestKind::Disconnect { .. }
         | _ => return Err(DialectError::Unsupported),
@@ -416,7 +405,7 @@ mod tests {
         assert_eq!(DialectError::Garbled.failure(), Failure::Unknown);
         let (mut conversation, _) = start(Layout::Standalone, b"nightly", ACQUIRE);
         assert_eq!(done(conversation.next(Answer::Other)), Err(DialectError::Garbled));
-        assert_eq!(done(conversation.next(Answer::Subscribed)), Err(DialectError::Garbled));
+        assert_eq!(done(conversation.next(Answer::Other)), Err(DialectError::Garbled));
     }
 
     #[test]
@@ -431,13 +420,10 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_subscribes() {
+    fn a_watch_is_left_to_the_host() {
         let watch = RequestKind::Watch { nonce: NONCE };
-        let (mut conversation, step) = start(Layout::Standalone, b"nightly", watch);
-        assert_eq!(sent(step), ["SUBSCRIBE", "__tenure:1:free"]);
-        let received = b"*3\r\n$9\r\nsubscribe\r\n$15\r\n__tenure:1:free\r\n:1\r\n";
-        let (value, _) = crate::redis::resp::decode(received).unwrap().unwrap();
-        assert_eq!(done(conversation.next(Answer::from(value))), Ok(Reply::Watching));
+        let (_, step) = start(Layout::Standalone, b"nightly", watch);
+        assert_eq!(done(step), Err(DialectError::Unsupported));
         let unwatch = RequestKind::Unwatch { nonce: NONCE };
         assert!(done(start(Layout::Standalone, b"nightly", unwatch).1).is_ok());
     }

@@ -88,4 +88,4 @@ pub use layout::{Layout, RESERVED, SLOTS, is_reserved, slot, tag};
 pub use moved::Moved;
 pub use namespace::{InvalidPrefix, Namespace};
 pub use script::Script;
-pub use wake::{CHANNEL, woken};
+pub use wake::woken;

@@ -3,6 +3,7 @@ use core::{error, fmt};
 use super::{
     Arg, Command, RESERVED, Script,
     layout::{COUNTER, beside, has_hash_tag, position},
+    wake::{CHANNEL_INFIX, channel_owner},
 };
 
 /// The address options that change a client's commands: a key prefix, and the kind of tokens.
@@ -87,8 +88,7 @@ impl<'p> Namespace<'p> {
         Self { quorum: true, ..self }
     }
 
-    /// Returns the prefix. Put it before [`CHANNEL`](super::CHANNEL) or a queue client's channel to
-    /// get the channel on which messages arrive.
+    /// Returns the prefix. Put it before a queue client's channel to get the one to subscribe to.
     #[must_use]
     pub const fn prefix(&self) -> &'p [u8] {
         self.prefix
@@ -116,12 +116,22 @@ impl<'p> Namespace<'p> {
         [Arg::borrowed(self.prefix), infix, Arg::borrowed(name)]
     }
 
+    /// Returns the parts that make up the channel on which releases of the lock `name` are published,
+    /// with its key as the payload. A semaphore's slots and queues, and a turnstile, use the channel of
+    /// the name that they belong to.
+    #[must_use]
+    pub fn channel_of<'a>(&self, name: &'a [u8]) -> [&'a [u8]; 3]
+    where
+        'p: 'a,
+    {
+        [self.prefix, CHANNEL_INFIX.as_bytes(), channel_owner(name)]
+    }
+
     /// Returns a buffer size that is enough to [`apply`](Self::apply) the namespace to `command`.
     /// It is 0 without a prefix.
     #[must_use]
     pub fn buffer_len(&self, command: &Command<'_>) -> usize {
-        let channel = super::CHANNEL.as_bytes();
-        self.buffer_len_of(command.keys().iter().map(Arg::as_bytes).chain([channel]))
+        self.buffer_len_of(command.keys().iter().map(Arg::as_bytes))
     }
 
     /// Returns `command` as it must be sent. Its keys are written into `buffer`. Returns `None` if
@@ -148,12 +158,6 @@ impl<'p> Namespace<'p> {
         }
         if self.prefix.is_empty() {
             return Some(applied);
-        }
-
-        if command.keys().is_empty() || runs(Script::RELEASE.sha1) {
-            let channel = write(&mut buffer, [self.prefix, super::CHANNEL.as_bytes(), b""])?;
-            // The only argument of `SUBSCRIBE`, or the second of the script.
-            applied.set_arg(command.keys().len(), Arg::borrowed(channel));
         }
 
         let is_read = runs(Script::READ.sha1);
@@ -270,9 +274,8 @@ mod tests {
     fn keys_and_channels_get_the_prefix() {
         let plain = |request| sent(under("shop:"), start(Layout::Standalone, b"orders", request).1);
         assert_eq!(plain(ACQUIRE)[3..], [LOCK, "shop:__tenure:1:token", HEX, "30000"]);
-        assert_eq!(plain(RELEASE)[3..], [LOCK, HEX, "shop:__tenure:1:free"]);
-        let watch = RequestKind::Watch { nonce: NONCE };
-        assert_eq!(plain(watch), ["SUBSCRIBE", "shop:__tenure:1:free"]);
+        assert_eq!(plain(RELEASE)[3..], [LOCK, HEX]);
+        assert_eq!(under("shop:").channel_of(b"orders").concat(), b"shop:__tenure:1:free:orders");
         assert_eq!(sent(under("shop:"), quorum::census().1)[3..], ["shop:__tenure:1:quorum"]);
         assert_eq!(under("shop:").lock_name(LOCK.as_bytes()), Some(&b"orders"[..]));
         assert_eq!(under("shop:").for_quorum().lock_name(LOCK.as_bytes()), None);

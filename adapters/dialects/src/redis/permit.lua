@@ -31,7 +31,7 @@ if verb ~= 'acquire' then
     end
     local freed = try('DEL', key)
     if failed(freed) then return freed end
-    try('PUBLISH', prefix .. '__tenure:1:free', key)
+    wake(key)
     return reply
 end
 

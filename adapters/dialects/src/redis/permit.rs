@@ -1,7 +1,7 @@
 //! A semaphore's permit in one script: a slot, and a [shared](super::shared) grant of the name.
 //!
 //! It is not for a cluster, where the slots are on different nodes. A release is published on
-//! [`CHANNEL`](super::CHANNEL) like that of the slot alone.
+//! the semaphore's [channel](Namespace::channel_of), like that of the slot alone.
 
 use core::{fmt, fmt::Write as _};
 
@@ -115,7 +115,7 @@ impl<'a> Conversation<'a> {
                 }
                 Some(Err(DialectError::Answered(error)))
             }
-            Answer::Subscribed | Answer::Other => Some(Err(DialectError::Garbled)),
+            Answer::Other => Some(Err(DialectError::Garbled)),
         }
     }
 

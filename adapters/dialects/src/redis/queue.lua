@@ -71,7 +71,7 @@ if verb == 'release' or not value then
         -- If there is no token for the next, the lock is free all the same, and the next is told why when it looks.
         local freed = try('DEL', lock)
         if type(freed) == 'table' then return freed end
-        try('PUBLISH', prefix .. '__tenure:1:free', lock)
+        wake(lock)
     elseif verb == 'enqueue' and not first then
         value = grant(lock, counter, nonce, term, counts)
     end

@@ -136,7 +136,7 @@ mod tests {
     use tenure_core::Promise;
 
     use super::*;
-    use crate::redis::{Answer, CHANNEL, slot};
+    use crate::redis::{Answer, slot};
 
     const NONCE: Nonce = Nonce::from_bytes([0xab; 16]);
     const TTL: Duration = Duration::from_secs(30);
@@ -219,8 +219,7 @@ mod tests {
         let channel = CLIENT.channel();
         let (prefix, name) = channel.as_bytes().split_at(16);
         assert_eq!(name, CLIENT.name().as_bytes());
-        for channel in [str::from_utf8(prefix).unwrap(), CHANNEL] {
-            assert!(Script::QUEUE.source.contains(&alloc::format!("'{channel}'")), "{channel}");
-        }
+        let quoted = alloc::format!("'{}'", str::from_utf8(prefix).unwrap());
+        assert!(Script::QUEUE.source.contains(&quoted), "{quoted}");
     }
 }

@@ -1,7 +1,5 @@
 -- Reads and writes the reader list in the lock KEYS[1]. The dialect `readers` specifies it.
 local try, lock = redis.pcall, KEYS[1]
--- Tenure's other keys and channels have the lock's prefix.
-local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
 
 local function failed(reply) return type(reply) == 'table' and reply.err end
 local function decimal(number) return string.format('%.0f', number) end
@@ -64,7 +62,7 @@ local function store(list, now, reply)
     if latest == 0 then
         local freed = try('DEL', lock)
         if failed(freed) then return freed end
-        try('PUBLISH', prefix .. '__tenure:1:free', lock)
+        wake(lock)
         return reply
     end
     local set = try('SET', lock, table.concat(list), 'PX', millis(latest - now))

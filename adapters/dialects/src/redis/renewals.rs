@@ -137,7 +137,7 @@ impl<'a> Conversation<'a> {
                 Some(step) => return step,
                 None => &[],
             },
-            Answer::Text(_) | Answer::Subscribed | Answer::Other => {
+            Answer::Text(_) | Answer::Other => {
                 return Step::Done(Err(DialectError::Garbled));
             }
         };

@@ -60,11 +60,12 @@ impl Script {
     pub const RENEW_MANY: Self =
         script!(include_str!("renew_many.lua"), "8d2269fc9e80330843740c78243dada6f2d1cabd");
 
-    /// Releases the lock `KEYS[1]` if the nonce `ARGV[1]` holds it, and wakes waiters on
-    /// [`CHANNEL`](super::CHANNEL), or on `ARGV[2]` if given. The release succeeds even if the user
-    /// may not publish.
-    pub const RELEASE: Self =
-        script!(include_str!("release.lua"), "40dc99727d284299d22f43550419073646315889");
+    /// Releases the lock `KEYS[1]` if the nonce `ARGV[1]` holds it, and wakes the waiters on its
+    /// [channel](super::Namespace::channel_of). The release succeeds even if the user may not publish.
+    pub const RELEASE: Self = script!(
+        concat!(include_str!("wake.lua"), include_str!("release.lua")),
+        "bcc86a3aec32b69413ea03d0eb454d1b2a90aada"
+    );
 
     /// Like [`ACQUIRE`](Self::ACQUIRE), for a waiter with the seniority `ARGV[3]`, and with clock
     /// tokens unless `ARGV[4]` is given. With only a waiter's ID, it cancels that waiter's
@@ -80,9 +81,10 @@ impl Script {
             include_str!("acquire.lua"),
             "end\n",
             include_str!("reservation.lua"),
+            include_str!("wake.lua"),
             include_str!("waiter.lua")
         ),
-        "b5578f529382696c9eb9bbb3110d289543ea33b2"
+        "6f63117f14172e7c1b224ea25b9747c9c0292ac3"
     );
 
     const WAITER_WITH_CAUSES: Self = script!(
@@ -95,9 +97,10 @@ impl Script {
             "end\n",
             include_str!("reservation.lua"),
             include_str!("refusal.lua"),
+            include_str!("wake.lua"),
             include_str!("waiter.lua")
         ),
-        "dcdc1fd9fcbeced17ef1b21e1e56b88577a98f1a"
+        "3d154d318a90028ea4032ecc3fde658bf6b30fd3"
     );
 
     /// Acquires and releases a batch of locks, each as its own script would.
@@ -110,15 +113,16 @@ impl Script {
             "end\n",
             include_str!("reservation.lua"),
             include_str!("refusal.lua"),
+            include_str!("wake.lua"),
             include_str!("batch.lua")
         ),
-        "e4599c2e30dc2095c7df839fd26734b79db0d664"
+        "45b33675d36a450945c3023987058f1676488a9b"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.
     pub const QUEUE: Self = script!(
-        concat!(include_str!("grant.lua"), include_str!("queue.lua")),
-        "1207ff3510decdabea1daaff3d7faedcb0a7c64c"
+        concat!(include_str!("grant.lua"), include_str!("wake.lua"), include_str!("queue.lua")),
+        "70159b10ffb6c25da7ea6e6347e15a2b2f117e92"
     );
 
     /// Reads the state of a lock.
@@ -167,21 +171,27 @@ impl Script {
 
     /// Acquires, renews or releases a shared lock.
     pub const SHARED: Self = script!(
-        concat!(include_str!("grant.lua"), include_str!("readers.lua"), include_str!("shared.lua")),
-        "243e3cf5e85b33e7460f867a510523a5f64ddeff"
+        concat!(
+            include_str!("grant.lua"),
+            include_str!("wake.lua"),
+            include_str!("readers.lua"),
+            include_str!("shared.lua")
+        ),
+        "5965c35cddf80b09ee63afb69adb45e8b348d6a9"
     );
 
     /// Acquires, renews or releases a semaphore's slot together with a shared lock.
     pub const PERMIT: Self = script!(
         concat!(
             include_str!("grant.lua"),
+            include_str!("wake.lua"),
             include_str!("readers.lua"),
             "local function share(ARGV, grant)\n",
             include_str!("shared.lua"),
             "end\n",
             include_str!("permit.lua")
         ),
-        "a14519d17af30b77cc68c0c7b19c67e3c5a7abb0"
+        "eab966d370ea137114013cdf4d4ef9a9206e520b"
     );
 
     /// Checks a reader's token against a fence, and may install it or read a key.
@@ -190,8 +200,8 @@ impl Script {
 
     /// Reads, describes or frees the grants of a lock.
     pub const ADMIN: Self = script!(
-        concat!(include_str!("readers.lua"), include_str!("admin.lua")),
-        "21a8966fcdaa3baf6ea29cedb26b511e82cece07"
+        concat!(include_str!("wake.lua"), include_str!("readers.lua"), include_str!("admin.lua")),
+        "b629ab7f43c1deeecc0172af522237f1c1014976"
     );
 
     /// Overwrites a fence that has the expected token.
@@ -259,13 +269,14 @@ mod tests {
     use super::Script;
 
     /// The scripts that consist of several files, by the names of their snapshots.
-    const ASSEMBLED: [(&str, Script); 9] = [
+    const ASSEMBLED: [(&str, Script); 10] = [
         ("acquire", Script::ACQUIRE),
         ("admin", Script::ADMIN),
         ("batch", Script::BATCH),
         ("page", Script::PAGE),
         ("permit", Script::PERMIT),
         ("queue", Script::QUEUE),
+        ("release", Script::RELEASE),
         ("shared", Script::SHARED),
         ("waiter", Script::WAITER),
         ("waiter_in_firmware", Script::PLAIN_WAITER),

@@ -15,7 +15,7 @@ if own then
         put_reader(list, own.index, nonce, own.token, math.max(own.expiry, now + term * 1000))
         return store(list, now, 'renewed')
     end
-    if list.count + 1 >= 128 then try('PUBLISH', prefix .. '__tenure:1:free', lock) end
+    if list.count + 1 >= 128 then wake(lock) end
     return store(list, now, 'released')
 end
 if verb ~= 'acquire' then return 'gone' end

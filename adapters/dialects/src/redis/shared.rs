@@ -2,7 +2,8 @@
 //! entry, so every exclusive client finds the lock taken.
 //!
 //! Readers do not use the fair [`queue`](super::queue), but none joins while that has a live waiter. A
-//! release that frees the lock, or makes room in a full list, is published on [`CHANNEL`](super::CHANNEL).
+//! release that frees the lock, or makes room in a full list, is published on the lock's
+//! [channel](super::Namespace::channel_of).
 
 use tenure_core::{Reply, RequestKind};
 

@@ -3,5 +3,5 @@ if #ARGV > 1 then return acquire_in_turn(KEYS, {ARGV[1], ARGV[2], ARGV[4]}, valu
 local key, owner = read_reservation(KEYS)
 if owner ~= ARGV[1] then return 'gone' end
 redis.pcall('DEL', key)
-redis.pcall('PUBLISH', string.match(key, '^.-__tenure:1:') .. 'free', KEYS[1])
+wake(KEYS[1])
 return 'released'

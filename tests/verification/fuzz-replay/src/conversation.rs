@@ -2,8 +2,8 @@
 
 use tenure_core::{Failure, Nonce, Promise, Reply, RequestKind};
 use tenure_dialects::redis::{
-    Answer, CHANNEL, Command, Conversation, DialectError, Layout, Observation, Script, Step, fence,
-    inspect, is_reserved, resp, slot, start,
+    Answer, Command, Conversation, DialectError, Layout, Observation, Script, Step, fence, inspect,
+    is_reserved, resp, slot, start,
 };
 
 use crate::{script::may_free, source::Source};
@@ -71,11 +71,6 @@ fn check_unsent(kind: RequestKind, lock: &[u8], result: Result<Reply, DialectErr
 fn check_command(layout: Layout, lock: &[u8], kind: RequestKind, command: &Command<'_>) {
     assert!(!is_reserved(lock), "a reserved name was used");
     let args: Vec<&[u8]> = command.args().collect();
-    if let RequestKind::Watch { .. } = kind {
-        assert_eq!(args, [b"SUBSCRIBE", CHANNEL.as_bytes()]);
-        return;
-    }
-
     let nonce = kind.nonce().to_string();
     // The arguments are `EVALSHA`, the script's hash, the number of keys, and then the keys.
     assert!(args[0] == b"EVALSHA" && args[3] == lock && args.contains(&nonce.as_bytes()));
@@ -150,10 +145,6 @@ fn next_answer<'v>(stream: &mut &'v [u8]) -> Answer<'v> {
 fn check_reply(kind: RequestKind, answer: Answer<'_>, reply: Reply) {
     let text = match answer {
         Answer::Text(text) => String::from_utf8(text.to_vec()).expect("only digits and words"),
-        Answer::Subscribed => {
-            assert!(reply == Reply::Watching && matches!(kind, RequestKind::Watch { .. }));
-            return;
-        }
         other => panic!("{other:?} became {reply:?}"),
     };
     match (kind, reply) {

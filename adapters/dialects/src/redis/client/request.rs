@@ -95,12 +95,10 @@ pub(super) fn encode_in(
     from: usize,
     buffer: &mut [u8],
 ) -> Option<(usize, usize)> {
-    /// What the namespace adds to a command's keys and channel, apart from two prefixes.
-    const INFIXES: usize = LOCK_INFIX + crate::redis::CHANNEL.len();
     let keys = command.keys().iter().map(|key| key.as_bytes().len());
     let key_length = match namespace.prefix().len() {
         0 => 0,
-        prefix => keys.chain([prefix, prefix]).fold(INFIXES, usize::saturating_add),
+        prefix => keys.chain([prefix, prefix]).fold(LOCK_INFIX, usize::saturating_add),
     };
     let (part, keys) = buffer.split_at_mut_checked(buffer.len().checked_sub(key_length)?)?;
     Some(encode_script(namespace.apply(command, keys).as_ref()?, from, part))

@@ -16,7 +16,8 @@ use super::{
     setup::Setup,
 };
 use crate::redis::{
-    CHANNEL, ErrorReply, Namespace, namespace::write, resp::Malformed, settings::SettingsIssue,
+    ErrorReply, Namespace, namespace::write, resp::Malformed, settings::SettingsIssue,
+    wake::CHANNEL_INFIX as CHANNEL,
 };
 
 /// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, and for the [`RestartCheck`],
