@@ -1,7 +1,13 @@
+local function wake(key)
+    local prefix, name = string.match(key, '^(.-)__tenure:1:%l+:{....}:(.*)')
+    name = name or key
+    if string.find(name, '~', 1, true) then
+        name = name:match('^(.+)~slot~%d+$') or name:match('^(.+)~queue~%d+$') or name:match('^(.+)~turnstile$') or name
+    end
+    redis.pcall('PUBLISH', (prefix or '') .. '__tenure:1:free:' .. name, key)
+end
 -- Reads and writes the reader list in the lock KEYS[1]. The dialect `readers` specifies it.
 local try, lock = redis.pcall, KEYS[1]
--- Tenure's other keys and channels have the lock's prefix.
-local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
 
 local function failed(reply) return type(reply) == 'table' and reply.err end
 local function decimal(number) return string.format('%.0f', number) end
@@ -64,7 +70,7 @@ local function store(list, now, reply)
     if latest == 0 then
         local freed = try('DEL', lock)
         if failed(freed) then return freed end
-        try('PUBLISH', prefix .. '__tenure:1:free', lock)
+        wake(lock)
         return reply
     end
     local set = try('SET', lock, table.concat(list), 'PX', millis(latest - now))
@@ -80,6 +86,8 @@ end
 --   record: stores ARGV[4] for the nonce ARGV[3], if that holds the lock.
 --   forget: deletes the record of the nonce ARGV[3].
 --   break:  frees the grant with the token ARGV[3].
+-- Tenure's other keys have the lock's prefix.
+local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
 local verb, records, named = ARGV[1], prefix .. ARGV[2], ARGV[3]
 if verb == 'forget' then
     local deleted = try('DEL', records .. named)

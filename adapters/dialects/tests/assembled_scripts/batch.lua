@@ -74,17 +74,25 @@ local function acquire_in_turn(keys, args, value, seniority)
     return reply
 end
 
--- For each lock KEYS[i] after the counter KEYS[1], acquire it for the nonce ARGV[2i-1] and ARGV[2i] ms, or release it if
--- that is 0. ARGV[1] is the channel of releases, and ARGV[2] the source of tokens. After those pairs comes each request's
+local function wake(key)
+    local prefix, name = string.match(key, '^(.-)__tenure:1:%l+:{....}:(.*)')
+    name = name or key
+    if string.find(name, '~', 1, true) then
+        name = name:match('^(.+)~slot~%d+$') or name:match('^(.+)~queue~%d+$') or name:match('^(.+)~turnstile$') or name
+    end
+    redis.pcall('PUBLISH', (prefix or '') .. '__tenure:1:free:' .. name, key)
+end
+-- For each lock KEYS[i] after the counter KEYS[1], acquire it for the nonce ARGV[2i-2] and ARGV[2i-1] ms, or release it if
+-- that is 0. ARGV[1] is the source of tokens. After those pairs comes each request's
 -- seniority, which is empty unless it is a waiter's acquire.
 -- Returns the replies, joined by commas. That of a request that failed is empty.
 local try, keys, args = redis.pcall, KEYS, ARGV
-local counter, counts = keys[1], args[2] == 'counter'
+local counter, counts = keys[1], args[1] == 'counter'
 local reservations = counter and string.gsub(counter, '__tenure:1:token', '__tenure:1:next', 1) .. ':'
 local replies = {}
 for i = 2, #keys do
-    local lock, nonce, term = keys[i], args[2 * i - 1], args[2 * i]
-    local seniority = args[2 * #keys + i - 1] or ''
+    local lock, nonce, term = keys[i], args[2 * i - 2], args[2 * i - 1]
+    local seniority = args[2 * #keys + i - 2] or ''
     local value, reply = try('GET', lock), ''
     if value and value.err then
         -- The request has failed.
@@ -92,7 +100,7 @@ for i = 2, #keys do
         if not value or string.sub(value, 1, 33) ~= nonce .. ':' then
             reply = 'gone'
         elseif try('DEL', lock) == 1 then
-            try('PUBLISH', args[1], lock)
+            wake(lock)
             reply = 'released'
         end
     elseif not value and (seniority == '' or type(try('GET', reservations .. lock)) ~= 'string') then

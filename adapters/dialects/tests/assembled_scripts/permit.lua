@@ -26,10 +26,16 @@ local function grant(lock, counter, nonce, term, counts)
     return value, token
 end
 
+local function wake(key)
+    local prefix, name = string.match(key, '^(.-)__tenure:1:%l+:{....}:(.*)')
+    name = name or key
+    if string.find(name, '~', 1, true) then
+        name = name:match('^(.+)~slot~%d+$') or name:match('^(.+)~queue~%d+$') or name:match('^(.+)~turnstile$') or name
+    end
+    redis.pcall('PUBLISH', (prefix or '') .. '__tenure:1:free:' .. name, key)
+end
 -- Reads and writes the reader list in the lock KEYS[1]. The dialect `readers` specifies it.
 local try, lock = redis.pcall, KEYS[1]
--- Tenure's other keys and channels have the lock's prefix.
-local prefix = string.match(lock, '^(.-)__tenure:1:') or ''
 
 local function failed(reply) return type(reply) == 'table' and reply.err end
 local function decimal(number) return string.format('%.0f', number) end
@@ -92,7 +98,7 @@ local function store(list, now, reply)
     if latest == 0 then
         local freed = try('DEL', lock)
         if failed(freed) then return freed end
-        try('PUBLISH', prefix .. '__tenure:1:free', lock)
+        wake(lock)
         return reply
     end
     local set = try('SET', lock, table.concat(list), 'PX', millis(latest - now))
@@ -120,7 +126,7 @@ if own then
         put_reader(list, own.index, nonce, own.token, math.max(own.expiry, now + term * 1000))
         return store(list, now, 'renewed')
     end
-    if list.count + 1 >= 128 then try('PUBLISH', prefix .. '__tenure:1:free', lock) end
+    if list.count + 1 >= 128 then wake(lock) end
     return store(list, now, 'released')
 end
 if verb ~= 'acquire' then return 'gone' end
@@ -172,7 +178,7 @@ if verb ~= 'acquire' then
     end
     local freed = try('DEL', key)
     if failed(freed) then return freed end
-    try('PUBLISH', prefix .. '__tenure:1:free', key)
+    wake(key)
     return reply
 end
 

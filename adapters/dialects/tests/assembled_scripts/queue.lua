@@ -26,6 +26,14 @@ local function grant(lock, counter, nonce, term, counts)
     return value, token
 end
 
+local function wake(key)
+    local prefix, name = string.match(key, '^(.-)__tenure:1:%l+:{....}:(.*)')
+    name = name or key
+    if string.find(name, '~', 1, true) then
+        name = name:match('^(.+)~slot~%d+$') or name:match('^(.+)~queue~%d+$') or name:match('^(.+)~turnstile$') or name
+    end
+    redis.pcall('PUBLISH', (prefix or '') .. '__tenure:1:free:' .. name, key)
+end
 -- Do ARGV[1] (enqueue, claim, renew or release) at the lock KEYS[1] with the queue KEYS[3], for the nonce ARGV[2]
 -- of the client ARGV[3] and a term of ARGV[4] ms. Tokens come from the counter KEYS[2], and are raised to the
 -- server's time if ARGV[5] is given.
@@ -99,7 +107,7 @@ if verb == 'release' or not value then
         -- If there is no token for the next, the lock is free all the same, and the next is told why when it looks.
         local freed = try('DEL', lock)
         if type(freed) == 'table' then return freed end
-        try('PUBLISH', prefix .. '__tenure:1:free', lock)
+        wake(lock)
     elseif verb == 'enqueue' and not first then
         value = grant(lock, counter, nonce, term, counts)
     end

@@ -61,10 +61,18 @@ local function acquire_in_turn(keys, args, value, seniority)
     end
     return reply
 end
+local function wake(key)
+    local prefix, name = string.match(key, '^(.-)__tenure:1:%l+:{....}:(.*)')
+    name = name or key
+    if string.find(name, '~', 1, true) then
+        name = name:match('^(.+)~slot~%d+$') or name:match('^(.+)~queue~%d+$') or name:match('^(.+)~turnstile$') or name
+    end
+    redis.pcall('PUBLISH', (prefix or '') .. '__tenure:1:free:' .. name, key)
+end
 if #ARGV > 1 then return acquire_in_turn(KEYS, {ARGV[1], ARGV[2], ARGV[4]}, value, ARGV[3]) end
 
 local key, owner = read_reservation(KEYS)
 if owner ~= ARGV[1] then return 'gone' end
 redis.pcall('DEL', key)
-redis.pcall('PUBLISH', string.match(key, '^.-__tenure:1:') .. 'free', KEYS[1])
+wake(KEYS[1])
 return 'released'
