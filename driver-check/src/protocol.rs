@@ -82,10 +82,10 @@ fn script_requests(keys: &[&[u8]], args: &[&[u8]], seen: Millis) -> Option<Vec<R
         ([key, counter], Some(_)) if is_reserved(counter) => {
             Some(vec![request(Verb::Acquire, key, args)?])
         }
-        // A batch of acquires and releases has two common arguments, and then a nonce and a TTL for
+        // A batch of acquires and releases has one common argument, and then a nonce and a TTL for
         // each key. A TTL of 0 means a release.
         ([counter, keys @ ..], None) if is_reserved(counter) && !keys.is_empty() => {
-            let pairs = keys.iter().zip(args.get(2..)?.chunks(2));
+            let pairs = keys.iter().zip(args.get(1..)?.chunks(2));
             let requests = pairs.map(|(key, args)| match ttl(args)? {
                 0 => request(Verb::Release, key, &args[..1]),
                 _ => request(Verb::Acquire, key, args),
@@ -155,8 +155,7 @@ mod tests {
     #[test]
     fn a_batch_of_acquires_and_releases_has_a_reply_for_each() {
         let nonce = "1".repeat(32);
-        let line =
-            format!("EVALSHA hash 3 __tenure:1:token a b free counter {nonce} 0 {nonce} 20\n");
+        let line = format!("EVALSHA hash 3 __tenure:1:token a b counter {nonce} 0 {nonce} 20\n");
         let batch = Command::take(&mut line.into(), 0).unwrap();
         let requests: Vec<_> =
             batch.requests().iter().map(|it| (it.verb, &*it.name, it.ttl)).collect();
