@@ -842,8 +842,8 @@ tenure_result tenure_redis_lock_set_poll_pause(tenure_redis_lock *lock,
                                                uint64_t longest);
 
 // Sets whether a release wakes this lock while it waits (1), or it only polls (0, the default), so
-// that two busy clients can starve it. With wake-ups, a waiter's socket receives every release under
-// its prefix, which can flood a small device. If the server refuses RESP3 or SUBSCRIBE, it polls.
+// that two busy clients can starve it. With wake-ups, its socket is subscribed to the lock's own
+// channel while it waits. If the server refuses RESP3 or SUBSCRIBE, it polls.
 //
 // Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
 tenure_result tenure_redis_lock_set_wake_ups(tenure_redis_lock *lock,

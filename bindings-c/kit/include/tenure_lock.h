@@ -99,7 +99,7 @@ typedef struct {
     // It has no effect: tokens follow the server's clock unless `counter_tokens` is set.
     bool clock_tokens;
     // Whether a release wakes this lock while it waits. Otherwise it polls, and busy clients can starve
-    // it. With wake-ups it receives every release under its prefix, which can flood a small device.
+    // it. With wake-ups it subscribes to the lock's own channel while it waits.
     bool wake_ups;
     // Whether tokens count from 1, as with tokens=counter in a URL. They then go back if the server loses
     // data, and stay small only if every client of the database and the prefix counts.

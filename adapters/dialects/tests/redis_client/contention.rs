@@ -14,7 +14,7 @@ use tenure_core::Wait;
 use tenure_dialects::redis::{Script, client::Options};
 
 use super::{
-    Host, bulk, ms,
+    CHANNEL, Host, bulk, ms,
     server::{Server, push, take_command},
 };
 
@@ -55,15 +55,16 @@ impl World {
 
     fn publish(&mut self, key: &str) {
         if self.is_subscribed {
-            self.replies += &push("message", "", &bulk(key));
+            self.replies += &push("message", CHANNEL, &bulk(key));
         }
     }
 
     /// Executes one of the host's commands, and returns the encoded reply.
     fn execute(&mut self, command: &str) -> String {
-        if let Some((verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), _)) = command.split_once(' ') {
+        if let Some((verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), channel)) = command.split_once(' ') {
+            assert_eq!(channel, CHANNEL);
             self.is_subscribed = verb == "SUBSCRIBE";
-            return push(&verb.to_lowercase(), "", ":1\r\n");
+            return push(&verb.to_lowercase(), CHANNEL, ":1\r\n");
         }
         let is_waiter = command.contains(Script::WAITER.sha1);
         // The first value is whether the command is an acquire. The only other script is the
@@ -104,7 +105,7 @@ impl World {
             self.holder = Holder::Rival { until: self.now + 1_000 };
         }
 
-        // Of 10,000 steps, one resets the socket, 99 publish another lock's release, and about half
+        // Of 10,000 steps, one resets the socket, 99 publish another key, and about half
         // serve the host's commands.
         match self.below(10_000) {
             0 if self.holder != Holder::Host => {

@@ -31,6 +31,9 @@ use self::server::{Server, bulk, take_command};
 const SAFE: &str =
     "role:master\r\nconnected_slaves:0\r\naof_enabled:1\r\nmaxmemory_policy:noeviction\r\n";
 
+/// The channel of the lock `job`.
+const CHANNEL: &str = "__tenure:1:free:job";
+
 /// Plays the application and the socket for one lock. The TTL is 12 s, so requests time out after
 /// 2 s and the first renewal is at 4 s.
 struct Host<'a> {
@@ -211,7 +214,8 @@ fn every_option_is_applied_through_the_short_buffer() {
         host.lock.release(host.now);
         host.drain();
         let release = host.answer("EVALSHA", &bulk("released"));
-        assert!(release.ends_with(&format!(" {prefix}__tenure:1:free")));
+        let [key, nonce] = [4, 2].map(|from_end| acquire.rsplit(' ').nth(from_end).unwrap());
+        assert!(release.ends_with(&format!(" 1 {key} {nonce}")));
         host.expect(&["Acquired", "confirmed: true", "Closed"]);
     }
 }

@@ -115,8 +115,7 @@ pub(super) fn bulk(text: &str) -> String {
     format!("${}\r\n{text}\r\n", text.len())
 }
 
-/// Returns a RESP3 push on the channel of releases under `prefix`. `payload` must already be
-/// encoded.
-pub(super) fn push(kind: &str, prefix: &str, payload: &str) -> String {
-    format!(">3\r\n{}{}{payload}", bulk(kind), bulk(&format!("{prefix}__tenure:1:free")))
+/// Returns a RESP3 push on `channel`. `payload` must already be encoded.
+pub(super) fn push(kind: &str, channel: &str, payload: &str) -> String {
+    format!(">3\r\n{}{}{payload}", bulk(kind), bulk(channel))
 }

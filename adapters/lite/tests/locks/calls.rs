@@ -200,7 +200,7 @@ async fn a_stream_that_is_always_ready_does_not_block_the_executor() {
         ) -> Poll<Result<usize, Infallible>> {
             self.0 += 1;
             assert!(self.0 < 1_000);
-            let push = crate::handshake::push("message", "", "+b\r\n");
+            let push = crate::handshake::push("message", "__tenure:1:free:b", "+b\r\n");
             buffer[..push.len()].copy_from_slice(push.as_bytes());
             Poll::Ready(Ok(push.len()))
         }

@@ -1,6 +1,7 @@
 //! Serves the simulated store of `world.rs` as a lock endpoint and as a Redis server.
 
 use std::{
+    collections::HashSet,
     convert::Infallible,
     future::pending,
     io,
@@ -105,7 +106,7 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
     let mut received = Vec::new();
     let mut releases = world.releases.subscribe();
     let mut replies = String::new();
-    let mut is_subscribed = false;
+    let mut channels = HashSet::<String>::new();
     loop {
         tokio::select! {
             biased;
@@ -113,9 +114,11 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
             length = writer.write(replies.as_bytes()), if !replies.is_empty() => {
                 replies.drain(..length?);
             }
-            Ok(name) = releases.recv() => if is_subscribed {
-                replies += &push("message", "", &bulk(&name));
-            },
+            Ok(name) = releases.recv() => {
+                if let Some(channel) = channels.get(&format!("__tenure:1:free:{name}")) {
+                    replies += &push("message", channel, &bulk(&name));
+                }
+            }
             () = sleep(60_000) => return Ok(()),
         }
 
@@ -139,9 +142,14 @@ async fn serve(world: World, stream: DuplexStream) -> io::Result<()> {
                     (Kind::Renew, name, nonce, ttl)
                 }
                 ["EVALSHA", _, _, name, nonce, ..] => (Kind::Release, name, nonce, "0"),
-                [verb @ ("SUBSCRIBE" | "UNSUBSCRIBE"), _] => {
-                    is_subscribed = verb == "SUBSCRIBE";
-                    replies += &push(&verb.to_lowercase(), "", ":1\r\n");
+                ["SUBSCRIBE", channel] => {
+                    channels.insert(channel.to_owned());
+                    replies += &push("subscribe", channel, ":1\r\n");
+                    continue;
+                }
+                ["UNSUBSCRIBE", channel] => {
+                    channels.remove(channel);
+                    replies += &push("unsubscribe", channel, ":0\r\n");
                     continue;
                 }
                 _ => {

@@ -9,7 +9,10 @@ use std::{
 
 use tenure_core::{Event, Instant, LeaseConfig, Wait};
 use tenure_dialects::redis::client::{Action, Lock, Options};
-use tenure_servers::redis::{cli, start, start_sentinel};
+use tenure_servers::{
+    redis::{cli, start, start_sentinel},
+    until,
+};
 
 /// The clock never advances, so nothing times out and a waiter never polls.
 const NOW: Instant = Instant::ZERO;
@@ -174,7 +177,42 @@ fn a_release_wakes_a_waiter_which_then_unsubscribes_if_it_may() {
         holder.lock.release(NOW);
         holder.finish();
         assert!(waiter.finish() && waiter.errors.is_empty(), "{}", waiter.errors);
-        let count = cli(&server, &["PUBSUB", "NUMSUB", "shop:__tenure:1:free"]).unwrap();
+        let count = cli(&server, &["PUBSUB", "NUMSUB", "shop:__tenure:1:free:job"]).unwrap();
         assert_eq!(count.lines().last(), Some(subscribers));
+    }
+}
+
+#[test]
+fn a_reused_lock_is_woken_under_each_name_and_keeps_no_earlier_channel() {
+    // With the prefix, the last name has the maximum length.
+    let longest = "n".repeat(187);
+    for (rule, keeps_last) in [("+unsubscribe", false), ("-unsubscribe", true)] {
+        let server = start(&[]).unwrap();
+        cli(&server, &["ACL", "SETUSER", "default", rule]).unwrap();
+        let options = Options::new().prefix("shop:").unwrap();
+        let [mut holder, mut waiter] =
+            [false, true].map(|has_wake_ups| Host::new(server.port(), options, has_wake_ups));
+        let channels = || cli(&server, &["PUBSUB", "CHANNELS"]).unwrap().trim().to_owned();
+
+        for (round, name) in (1..).zip(["job", "pool~slot~1", &longest]) {
+            let channel = format!("shop:__tenure:1:free:{}", name.trim_end_matches("~slot~1"));
+            holder.lock.acquire_named(NOW, name, [round; 16], Wait::Once).unwrap();
+            while holder.step().is_none() {}
+
+            // An attempt, the subscription and another attempt. A new socket first has a handshake and
+            // a check for a restart.
+            waiter.lock.acquire_named(NOW, name, [round + 100; 16], Wait::Forever).unwrap();
+            let has_new_socket = round == 1 || keeps_last;
+            let round_trips = waiter.round_trips.len() + if has_new_socket { 5 } else { 3 };
+            while waiter.round_trips.len() < round_trips {
+                assert_eq!(waiter.step(), None);
+            }
+            until("only this channel has a subscriber", || Ok(channels() == channel)).unwrap();
+
+            holder.lock.release(NOW);
+            holder.finish();
+            assert!(waiter.finish() && waiter.errors.is_empty(), "{}", waiter.errors);
+            assert_eq!(channels(), if keeps_last { &channel } else { "" });
+        }
     }
 }

@@ -200,12 +200,22 @@ impl<T: AsRef<[u8]>> Connection<T> {
     pub(super) fn set_name(&mut self, name: &[u8]) {
         if name != self.name() {
             self.session.withdraw();
+            self.leave_channel();
         }
         self.name_start = BUFFER.saturating_sub(name.len());
         let slots = self.buffer.iter_mut().skip(self.name_start);
         for (slot, byte) in slots.zip(name) {
             *slot = *byte;
         }
+    }
+
+    /// Prepares the socket for the channel of another name. It is still subscribed only if the server
+    /// has refused to end that, so it is then replaced.
+    fn leave_channel(&mut self) {
+        if self.is_subscribed() {
+            self.session.restart();
+        }
+        self.session.setup.forget_refusal();
     }
 
     /// Salts the nonces of the next acquire. If the last one has left a request behind, its salt stays.
@@ -262,7 +272,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
         &mut self.session.setup
     }
 
-    /// Returns whether the socket is open, and receives releases.
+    /// Returns whether the socket is open, and receives the lock's releases.
     pub(super) const fn is_subscribed(&self) -> bool {
         self.session.is_open() && self.session.setup.is_active()
     }
@@ -339,7 +349,7 @@ impl<T: AsRef<[u8]>> Connection<T> {
             return Action::Warning(issue);
         }
         if self.is_idle() && self.must_change_subscription() {
-            self.session.setup.start_change();
+            return Action::Send(self.change_subscription());
         }
 
         match self.session.need() {
@@ -364,6 +374,14 @@ impl<T: AsRef<[u8]>> Connection<T> {
 
         let alarm = self.session.alarm().min(alarm.unwrap_or(Instant::NEVER));
         Action::Wait((alarm != Instant::NEVER).then_some(alarm))
+    }
+
+    /// Starts a `SUBSCRIBE` or an `UNSUBSCRIBE`, and returns the command.
+    fn change_subscription(&mut self) -> &[u8] {
+        let (space, name) = self.buffer.split_at_mut_checked(self.name_start).unwrap_or_default();
+        let length = self.session.setup.start_change(name, space);
+        self.session.await_step();
+        space.get(..length).unwrap_or_default()
     }
 
     /// If an acquire is about to be sent, refuses it, holds it back, or puts the restart check before it.

@@ -115,9 +115,10 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// two other clients that alternate can starve it. With `true`, it also reserves the next grant
     /// once it has waited for 0.4 s, and respects the reservations of others.
     ///
-    /// The lock subscribes on its own socket, and only while it waits. It then receives a message for
-    /// every release under its prefix, which can flood a small device. It still polls, and only polls
-    /// if the server refuses RESP3 or `SUBSCRIBE`. A socket from before the first `true` is replaced.
+    /// The lock subscribes to its [channel](crate::redis::Namespace::channel_of) on its own socket, and
+    /// only while it waits. It still polls, and only polls if the server refuses RESP3 or `SUBSCRIBE`.
+    /// A socket from before the first `true` is replaced. If the server refuses `UNSUBSCRIBE`, the socket
+    /// stays subscribed, and is replaced at the next acquire of another name.
     ///
     /// # Errors
     ///

@@ -352,6 +352,12 @@ impl<S: Setup> Session<S> {
         Some(length)
     }
 
+    /// Starts to wait for the reply in a step of the setup that [`write`](Self::write) has not begun.
+    pub(super) fn await_step(&mut self) {
+        self.start_step(self.step_timeout);
+        self.socket = Socket::Reading(self.setup.reader());
+    }
+
     /// Takes bytes from the socket. If they complete the request's reply, `accept` gets its text and
     /// whether that is whole, and returns whether it is a possible reply.
     ///
@@ -372,8 +378,7 @@ impl<S: Setup> Session<S> {
                 Socket::Writing(_) if self.setup.reader().is_raw() => break,
                 // A server in protected mode, or with too many clients, refuses a new socket unasked.
                 Socket::Writing(_) if *byte == b'-' && self.setup.expect_refusal() => {
-                    self.socket = Socket::Reading(self.setup.reader());
-                    self.start_step(self.step_timeout);
+                    self.await_step();
                     continue;
                 }
                 Socket::Connecting | Socket::Writing(_) => {

@@ -1,4 +1,4 @@
-//! A subscription to releases, on the socket that also carries the requests.
+//! A subscription to the lock's channel, on the socket that also carries the requests.
 //!
 //! Its messages arrive as RESP3 *pushes*, between the replies. A *hint* is a wake-up: a sign that
 //! the lock may be free.
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::redis::{
     ErrorReply, Namespace, namespace::write, resp::Malformed, settings::SettingsIssue,
-    wake::CHANNEL_INFIX as CHANNEL,
+    wake::CHANNEL_INFIX,
 };
 
 /// A [`Handshake`] that is resumed for each `SUBSCRIBE` and `UNSUBSCRIBE`, and for the [`RestartCheck`],
@@ -28,11 +28,13 @@ pub(super) struct WakeUps<T> {
     /// Whether the lock is waiting, and should be subscribed.
     pub(super) is_wanted: bool,
     subscription: Subscription,
-    /// Pushes have their own buffer, because a command may be sent in the middle of one.
+    /// Pushes have their own buffer, because a command may be sent in the middle of one. It fits the
+    /// longest key, and so the longest channel.
     buffer: [u8; LONGEST_NAME + LOCK_INFIX],
 }
 
-/// The state of one socket.
+/// The state of one socket. It does not keep the channel: a subscribed socket is replaced if the
+/// lock's name changes.
 #[derive(Default)]
 struct Subscription {
     is_active: bool,
@@ -86,8 +88,22 @@ impl<T: AsRef<[u8]>> WakeUps<T> {
         self.subscription.change == Change::InFlight
     }
 
-    pub(super) const fn start_change(&mut self) {
+    /// Writes the `SUBSCRIBE` or `UNSUBSCRIBE` for the lock `name` into `buffer`, and returns its length.
+    /// It fits into what the longest name leaves of the connection's buffer.
+    #[inline(never)] // Keeps the channel off the stack while a script is encoded.
+    pub(super) fn start_change(&mut self, name: &[u8], buffer: &mut [u8]) -> usize {
         self.subscription.change = Change::InFlight;
+
+        let parts = self.handshake.options.namespace().channel_of(name);
+        let mut space = [0; LONGEST_NAME + CHANNEL_INFIX.len()];
+        let channel = write(&mut space.as_mut_slice(), parts).unwrap_or_default();
+        let (length, _) = encode(&[self.verb(), channel], 0, buffer);
+        length
+    }
+
+    /// Forgets a refused `SUBSCRIBE`, because an ACL may allow the channel of another name.
+    pub(super) const fn forget_refusal(&mut self) {
+        self.subscription.change = Change::Allowed;
     }
 
     pub(super) fn request_answered(&mut self) {
@@ -122,7 +138,7 @@ impl<T: AsRef<[u8]>> WakeUps<T> {
         match (piece.index, *push) {
             (1, _) if text == b"message" => *push = Push::Release,
             (1, _) if is_changing && text.eq_ignore_ascii_case(verb) => *push = Push::Confirmation,
-            (2, _) if text.strip_prefix(namespace.prefix()) == Some(CHANNEL.as_bytes()) => {}
+            (2, _) if is_joined(text, namespace.channel_of(name)) => {}
             (3, Push::Release) => {
                 if namespace.lock_name(text) == Some(name) {
                     state.has_hint = true;
@@ -165,18 +181,11 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
         self.is_changing()
     }
 
-    #[inline(never)] // Keeps the channel off the stack while a script is encoded.
     fn encode(&self, from: usize, buffer: &mut [u8]) -> (usize, usize) {
         if self.restart_check.is_in_flight() {
             return self.restart_check.encode(self.handshake.options.namespace(), from, buffer);
         }
-        if !self.is_changing() {
-            return self.handshake.encode(from, buffer);
-        }
-        let parts = [self.handshake.options.namespace().prefix(), CHANNEL.as_bytes(), b""];
-        let mut space = [0; LONGEST_NAME + CHANNEL.len()];
-        let channel = write(&mut space.as_mut_slice(), parts).unwrap_or_default();
-        encode(&[self.verb(), channel], from, buffer)
+        self.handshake.encode(from, buffer)
     }
 
     fn reader(&self) -> Reader {
@@ -230,4 +239,9 @@ impl<T: AsRef<[u8]>> Setup for WakeUps<T> {
     fn take_warning(&mut self) -> Option<SettingsIssue> {
         self.handshake.take_warning()
     }
+}
+
+/// Returns whether `text` consists of `parts`.
+fn is_joined(text: &[u8], parts: [&[u8]; 3]) -> bool {
+    parts.into_iter().try_fold(text, <[u8]>::strip_prefix).is_some_and(<[u8]>::is_empty)
 }

@@ -104,7 +104,13 @@ fn lock(mut lock: Lock<&str>, mut source: Source<'_>) {
         if is_closed {
             is_closed = false;
             let wait = source.pick(&[Wait::Forever, Wait::Once]);
-            lock.acquire(now, source.fresh_entropy(pass), wait).expect("entropy");
+            let entropy = source.fresh_entropy(pass);
+            // The pass chooses the name, so that saved inputs keep their meaning.
+            if pass % 3 == 0 {
+                lock.acquire_named(now, "other", entropy, wait).expect("entropy");
+            } else {
+                lock.acquire(now, entropy, wait).expect("entropy");
+            }
         } else if source.one_in(16) {
             lock.release(now);
         }

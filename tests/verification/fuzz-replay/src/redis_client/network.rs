@@ -61,6 +61,17 @@ impl Socket {
         Delivery::Bytes(self.reply.drain(..self.reply.len().min(length)).collect())
     }
 
+    /// Returns whether `verb` starts the only subscription, or ends it. The channel must be that of the
+    /// last script's lock, if this socket has had a script.
+    fn may_change(&self, verb: &str, channel: &str) -> bool {
+        match &self.channel {
+            Some(current) => verb == "UNSUBSCRIBE" && channel == current,
+            None => {
+                verb == "SUBSCRIBE" && (self.key.is_empty() || channel == channel_of(&self.key))
+            }
+        }
+    }
+
     /// Publishes a message half of the time, if the socket is subscribed. Some look like replies.
     fn publish(&mut self, source: &mut Source<'_>) {
         if let Some(channel) = &self.channel
@@ -71,6 +82,13 @@ impl Socket {
             self.reply.extend(push("message", channel, &bulk(payload)).bytes());
         }
     }
+}
+
+/// Returns the channel of the lock with this key. The fuzzer's names have no colon.
+fn channel_of(key: &str) -> String {
+    let (prefix, _) = key.split_once("__tenure:").unwrap_or_default();
+    let name = key.rsplit(':').next().unwrap_or(key);
+    format!("{prefix}__tenure:1:free:{name}")
 }
 
 /// Encodes a RESP bulk string.
@@ -183,6 +201,8 @@ impl Network {
             let is_due = socket.acquires_from.is_some_and(|from| from <= now);
             assert!(!acquires() || is_due || self.is_garbled, "an acquire was not held back");
             socket.key = word(3).into();
+            let is_stale = socket.channel.as_ref().is_some_and(|it| *it != channel_of(&socket.key));
+            assert!(self.is_garbled || !is_stale, "subscribed to the channel of another lock");
         }
         socket.publish(source);
         let expiry = now.checked_add(TTL).unwrap_or(Instant::NEVER);
@@ -207,6 +227,10 @@ impl Network {
             }
             (_, b"SUBSCRIBE" | b"UNSUBSCRIBE", ..) => {
                 assert!(self.is_garbled || socket.is_resp3, "a subscription in RESP2");
+                assert!(
+                    self.is_garbled || socket.may_change(&word(0), &word(1)),
+                    "a wrong channel"
+                );
                 socket.channel = (word(0) == "SUBSCRIBE").then(|| word(1).into());
                 push(&word(0).to_lowercase(), &word(1), ":1\r\n")
             }
