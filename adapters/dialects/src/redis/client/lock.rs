@@ -2,8 +2,7 @@ use core::{fmt, mem::MaybeUninit};
 
 use tenure_core::{
     Assurance, Basis, DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig,
-    LeaseConfigBuilder, LossReason, Output, Refusal, Reply, RequestKind, Reserver, Token, Wait,
-    Waiting,
+    LeaseConfigBuilder, LossReason, Output, Refusal, Reply, Reserver, Token, Wait, Waiting,
 };
 
 use super::{
@@ -13,6 +12,7 @@ use super::{
     options::Options,
     request::{check_entropy, check_name},
     reserving::Reserving,
+    state::State,
 };
 use crate::redis::restart::RunId;
 
@@ -28,21 +28,9 @@ pub struct Lock<T> {
     name: T,
     lease: Lease,
     connection: Connection<T>,
-    /// Whether an acquire has begun whose `Closed` has not been polled.
-    is_active: bool,
-    /// Whether the lease has closed. The `Closed` event is held back until the subscription has
-    /// ended too, because the host stops reading after that event.
-    is_closing: bool,
-    /// Whether the acquire has been neither granted nor denied.
-    is_waiting: bool,
+    state: State,
+    /// The setting of [`set_wake_ups`](Self::set_wake_ups).
     has_wake_ups: bool,
-    reserving: Reserving,
-    is_renewing: bool,
-    /// Whether a renewal found the lease gone. The lease ignores that reply after a release.
-    is_gone: bool,
-    /// Whether `release` has withdrawn a request that was not sent yet. The lease sees that as a
-    /// failure, for which it denies a single try.
-    has_withdrawn: bool,
 }
 
 impl<T: AsRef<[u8]>> Lock<T> {
@@ -83,14 +71,8 @@ impl<T: AsRef<[u8]>> Lock<T> {
             name,
             lease: Lease::new(config, 1),
             connection: Connection::new(options),
-            is_active: false,
-            is_closing: false,
-            is_waiting: false,
+            state: State::Idle { is_gone: false },
             has_wake_ups: false,
-            reserving: Reserving::Off,
-            is_renewing: false,
-            is_gone: false,
-            has_withdrawn: false,
         }
     }
 
@@ -189,7 +171,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
     }
 
     const fn check_idle(&self) -> Result<(), UsageError> {
-        if self.is_active { Err(UsageError::Busy) } else { Ok(()) }
+        if let State::Idle { .. } = self.state { Ok(()) } else { Err(UsageError::Busy) }
     }
 
     fn start(
@@ -206,16 +188,12 @@ impl<T: AsRef<[u8]>> Lock<T> {
 
         self.connection.set_name(name);
         self.connection.renew_salt();
-        self.is_active = true;
-        self.is_waiting = true;
-        self.is_renewing = false;
-        self.is_gone = false;
-        self.has_withdrawn = false;
-        self.reserving = if self.has_wake_ups {
+        let reserving = if self.has_wake_ups {
             Reserving::new(Reserver::with_wake_ups(now, entropy, wait))
         } else {
             Reserving::Off
         };
+        self.state = State::Waiting { reserving, has_withdrawn: false };
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -227,7 +205,10 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// drop the lock instead.
     pub fn release(&mut self, now: Instant) {
         // The lease must learn first that nothing was sent, or it would connect only to release.
-        self.has_withdrawn |= self.connection.withdraw();
+        let was_unsent = self.connection.withdraw();
+        if let State::Waiting { has_withdrawn, .. } = &mut self.state {
+            *has_withdrawn |= was_unsent;
+        }
         self.advance(now);
         self.lease.handle(now, Input::Release);
     }
@@ -249,7 +230,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
     /// unanswered. For `tenure-lite`; not a stable API.
     #[doc(hidden)]
     pub const fn found_gone(&self) -> bool {
-        self.is_gone || self.lease.release_found_gone()
+        self.state.is_gone() || self.lease.release_found_gone()
     }
 
     /// Returns whether a renewal is in flight, or waits for a socket. For `tenure-lite`; not a stable API.
@@ -314,39 +295,23 @@ impl<T: AsRef<[u8]>> Lock<T> {
                 break None;
             }
 
-            if self.is_closing {
-                let timeout = self.lease.config().attempt_timeout();
-                self.reserving.cancel(now, timeout, &mut self.connection);
-                if !self.is_cleaning_up() {
-                    self.is_active = false;
-                    self.is_closing = false;
-                    return Action::Event(Event::Closed);
-                }
+            if self.finish_closing(now) {
+                return Action::Event(Event::Closed);
             }
 
-            let output = self.postponed().unwrap_or_else(|| self.lease.poll());
-            if let Output::Event { event, .. } = output
-                && matches!(event, Event::Acquired { .. } | Event::Denied { .. } | Event::Closed)
-            {
-                self.is_waiting = false;
-                self.connection.wake_ups().is_wanted = false;
-            }
-            if let Output::Event { event: Event::Acquired { .. }, .. } = output {
-                self.reserving = Reserving::Off;
-            }
-
-            match output {
-                Output::Event { event: Event::Released { .. }, .. } if self.found_gone() => {
-                    return Action::Event(Event::Lost { reason: LossReason::Gone });
+            match self.postponed().unwrap_or_else(|| self.lease.poll()) {
+                Output::Event { event, .. } => {
+                    if let Some(event) = self.take_event(event) {
+                        return Action::Event(event);
+                    }
                 }
-                Output::Event { event: Event::Denied { .. }, .. } if self.has_withdrawn => {
-                    return Action::Event(Event::Denied { reason: DenyReason::Cancelled });
-                }
-                Output::Event { event: Event::Closed, .. } => self.is_closing = true,
-                Output::Event { event, .. } => return Action::Event(event),
                 Output::Request { op, kind, respond_by } => {
-                    self.is_renewing = matches!(kind, RequestKind::Renew { .. });
-                    let seniority = self.reserving.send(now, kind, self.connection.is_subscribed());
+                    let seniority = match &mut self.state {
+                        State::Waiting { reserving, .. } => {
+                            reserving.send(now, kind, self.connection.is_subscribed())
+                        }
+                        _ => None,
+                    };
                     if self.connection.start(now, op, kind, seniority, respond_by).is_err() {
                         self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
                     }
@@ -357,20 +322,51 @@ impl<T: AsRef<[u8]>> Lock<T> {
         self.connection.next_action(alarm)
     }
 
-    /// Returns whether a reservation or the subscription is still being ended.
-    fn is_cleaning_up(&self) -> bool {
-        let is_cancelling =
-            matches!(self.reserving, Reserving::Cancelling) && self.connection.is_busy();
-        is_cancelling
-            || self.connection.must_change_subscription()
-            || self.connection.is_changing_subscription()
+    /// Follows an event of the lease, and returns the one that the host gets now.
+    fn take_event(&mut self, event: Event) -> Option<Event> {
+        let has_withdrawn = matches!(self.state, State::Waiting { has_withdrawn: true, .. });
+        self.state.follow(event);
+        if !matches!(self.state, State::Waiting { .. }) {
+            self.connection.wake_ups().is_wanted = false;
+        }
+
+        match event {
+            Event::Released { .. } if self.found_gone() => {
+                Some(Event::Lost { reason: LossReason::Gone })
+            }
+            Event::Denied { .. } if has_withdrawn => {
+                Some(Event::Denied { reason: DenyReason::Cancelled })
+            }
+            Event::Closed => None,
+            _ => Some(event),
+        }
+    }
+
+    /// Ends the reservation of a lease that has closed. Returns whether the lock has become idle, for
+    /// which the subscription must have ended too.
+    fn finish_closing(&mut self, now: Instant) -> bool {
+        let State::Closing { reserving, is_gone } = &mut self.state else { return false };
+        reserving.cancel(now, self.lease.config().attempt_timeout(), &mut self.connection);
+
+        let is_cancelling = matches!(reserving, Reserving::Cancelling) && self.connection.is_busy();
+        let is_unsubscribing = self.connection.must_change_subscription()
+            || self.connection.is_changing_subscription();
+        if is_cancelling || is_unsubscribing {
+            return false;
+        }
+        self.state = State::Idle { is_gone: *is_gone };
+        true
     }
 
     fn advance(&mut self, now: Instant) {
         self.connection.advance(now);
+        let was_renewing = self.connection.is_renewing();
         let input = self.connection.take_outcome().map_or(Input::Tick, |outcome| outcome.input);
-        if self.is_renewing && matches!(input, Input::Reply { reply: Reply::Gone, .. }) {
-            self.is_gone = true;
+        if was_renewing
+            && let Input::Reply { reply: Reply::Gone, .. } = input
+            && let State::Granted { is_gone } = &mut self.state
+        {
+            *is_gone = true;
         }
         self.lease.handle_reply_first(now, input);
         // The server may have restarted, and forgotten the lease.
@@ -380,7 +376,7 @@ impl<T: AsRef<[u8]>> Lock<T> {
 
         let wake_ups = self.connection.wake_ups();
         let is_busy = matches!(input, Input::Reply { reply: Reply::Busy { .. }, .. });
-        if is_busy && self.is_waiting && self.has_wake_ups {
+        if is_busy && self.has_wake_ups && matches!(self.state, State::Waiting { .. }) {
             wake_ups.is_wanted = true;
         }
         if wake_ups.take_hint() {
@@ -412,7 +408,10 @@ fn build(config: LeaseConfigBuilder) -> Result<LeaseConfig, UsageError> {
 
 impl<T: AsRef<[u8]>> fmt::Debug for Lock<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = if self.is_active { self.connection.name() } else { self.name.as_ref() };
+        let name = match self.state {
+            State::Idle { .. } => self.name.as_ref(),
+            _ => self.connection.name(),
+        };
         f.debug_struct("Lock")
             .field("name", &format_args!("\"{}\"", name.escape_ascii()))
             .field("connection", &self.connection)

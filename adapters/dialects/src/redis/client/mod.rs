@@ -48,6 +48,7 @@ mod restart_check;
 mod salt;
 mod session;
 mod setup;
+mod state;
 mod wake_ups;
 
 pub use self::{
