@@ -15,6 +15,7 @@ mod restarts;
 mod reuse;
 mod salt;
 mod server;
+mod types;
 mod wake_ups;
 
 use core::{mem, time::Duration};

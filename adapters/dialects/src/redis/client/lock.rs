@@ -24,8 +24,10 @@ use crate::redis::restart::RunId;
 /// Its events are those of a [`Lease`], except that a release which finds the lease gone gives
 /// [`Event::Lost`]. After [`Event::Closed`] it can be acquired again, on the same socket, and
 /// [under another name](Self::acquire_named).
-pub struct Lock<T> {
-    name: T,
+///
+/// `N` holds the name, and `T` the login and the prefix. They may differ if the [`Options`] have a login.
+pub struct Lock<N, T = N> {
+    name: N,
     lease: Lease,
     connection: Connection<T>,
     state: State,
@@ -33,7 +35,7 @@ pub struct Lock<T> {
     has_wake_ups: bool,
 }
 
-impl<T: AsRef<[u8]>> Lock<T> {
+impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
     /// Creates a lock. The configuration's waiting mode and assurance are overridden: waiters poll,
     /// and leases have a TTL. Renewals and releases are retried after a refusal.
     ///
@@ -41,32 +43,16 @@ impl<T: AsRef<[u8]>> Lock<T> {
     ///
     /// [`UsageError`] if the name or the configuration is invalid.
     pub fn new(
-        name: T,
+        name: N,
         config: LeaseConfigBuilder,
-        options: Options<T>,
+        options: Options<T, N>,
     ) -> Result<Self, UsageError> {
         check_name(name.as_ref(), options.namespace())?;
-        Ok(Self::idle(name, build(config)?, options))
-    }
-
-    /// Like [`new`](Self::new), but needs less stack than the size of a lock. It changes `place` only if
-    /// it succeeds. For the C library; not a stable API.
-    #[doc(hidden)]
-    pub fn new_in(
-        place: &mut MaybeUninit<Self>,
-        name: &[u8],
-        config: LeaseConfigBuilder,
-        options: Options<&[u8]>,
-        copy: impl Fn(&[u8]) -> T,
-    ) -> Result<(), UsageError> {
-        check_name(name, options.namespace())?;
-        let lock = place.write(Self::idle(copy(name), build(config)?, Options::new()));
-        lock.connection.wake_ups().handshake.options.copy_from(options, copy);
-        Ok(())
+        Ok(Self::idle(name, build(config)?, options.for_name()))
     }
 
     #[inline(always)] // Lets the compiler write each field to its final place.
-    fn idle(name: T, config: LeaseConfig, options: Options<T>) -> Self {
+    fn idle(name: N, config: LeaseConfig, options: Options<T>) -> Self {
         Self {
             name,
             lease: Lease::new(config, 1),
@@ -401,12 +387,30 @@ impl<T: AsRef<[u8]>> Lock<T> {
     }
 }
 
+impl<T: AsRef<[u8]>> Lock<T> {
+    /// Like [`new`](Self::new), but needs less stack than the size of a lock. It changes `place` only if
+    /// it succeeds. For the C library; not a stable API.
+    #[doc(hidden)]
+    pub fn new_in(
+        place: &mut MaybeUninit<Self>,
+        name: &[u8],
+        config: LeaseConfigBuilder,
+        options: Options<&[u8]>,
+        copy: impl Fn(&[u8]) -> T,
+    ) -> Result<(), UsageError> {
+        check_name(name, options.namespace())?;
+        let lock = place.write(Self::idle(copy(name), build(config)?, Options::new()));
+        lock.connection.wake_ups().handshake.options.copy_from(options, copy);
+        Ok(())
+    }
+}
+
 fn build(config: LeaseConfigBuilder) -> Result<LeaseConfig, UsageError> {
     let config = config.waiting(Waiting::Poll).assurance(Assurance::Term).retry_refusals(true);
     config.build().map_err(UsageError::Config)
 }
 
-impl<T: AsRef<[u8]>> fmt::Debug for Lock<T> {
+impl<N: AsRef<[u8]>, T: AsRef<[u8]>> fmt::Debug for Lock<N, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = match self.state {
             State::Idle { .. } => self.name.as_ref(),

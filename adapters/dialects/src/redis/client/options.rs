@@ -1,20 +1,22 @@
-use core::fmt;
+use core::{fmt, marker::PhantomData};
 
 use crate::redis::{InvalidPrefix, Namespace, settings::Settings};
 
 /// The options of a connection. All clients of a lock must use the same database, prefix and kind of
 /// tokens.
 ///
-/// `T` holds text or bytes, such as `&str` or `String`.
-#[derive(Clone, Copy)]
+/// `T` holds the login and the prefix, as text or bytes, such as `&str` or `String`. `N` is the type of
+/// the name of the [`Lock`](super::Lock) that gets the options. It is `T` until there is a
+/// [`login`](Self::login), so that the compiler can infer `T` from the name.
 #[must_use]
-pub struct Options<T> {
+pub struct Options<T, N = T> {
     user: Option<T>,
     pub(super) password: Option<T>,
     pub(super) database: u32,
     prefix: Option<T>,
     pub(super) clock_tokens: bool,
     pub(super) allows_eviction: bool,
+    name: PhantomData<fn() -> N>,
 }
 
 impl<T: AsRef<[u8]>> Options<T> {
@@ -27,14 +29,19 @@ impl<T: AsRef<[u8]>> Options<T> {
             prefix: None,
             clock_tokens: true,
             allows_eviction: false,
+            name: PhantomData,
         }
     }
 
     /// Sets the login. An empty `user` is `default`. If both are empty, there is no login.
-    pub fn login(self, user: T, password: T) -> Self {
-        Self { user: Some(user), password: Some(password), ..self }
+    ///
+    /// The result suits a lock whose name has any type.
+    pub fn login<N>(self, user: T, password: T) -> Options<T, N> {
+        Self { user: Some(user), password: Some(password), ..self }.for_name()
     }
+}
 
+impl<T: AsRef<[u8]>, N> Options<T, N> {
     /// Sets the number of the database.
     pub fn database(self, database: u32) -> Self {
         Self { database, ..self }
@@ -76,9 +83,25 @@ impl<T: AsRef<[u8]>> Options<T> {
         Settings::default().allowing_eviction(self.allows_eviction)
     }
 
+    /// Returns the same options for a name of another type.
+    pub(super) fn for_name<M>(self) -> Options<T, M> {
+        let Self { user, password, database, prefix, clock_tokens, allows_eviction, name: _ } =
+            self;
+        Options {
+            user,
+            password,
+            database,
+            prefix,
+            clock_tokens,
+            allows_eviction,
+            name: PhantomData,
+        }
+    }
+
     /// Copies one text at a time, because a `T` can be large.
     pub(super) fn copy_from(&mut self, other: Options<&[u8]>, copy: impl Fn(&[u8]) -> T) {
-        let Options { user, password, database, prefix, clock_tokens, allows_eviction } = other;
+        let Options { user, password, database, prefix, clock_tokens, allows_eviction, name: _ } =
+            other;
         self.user = user.map(&copy);
         self.password = password.map(&copy);
         self.prefix = prefix.map(&copy);
@@ -117,8 +140,18 @@ impl<T: AsRef<[u8]>> Default for Options<T> {
     }
 }
 
+// A derived one would require `N: Clone`.
+impl<T: Clone, N> Clone for Options<T, N> {
+    fn clone(&self) -> Self {
+        let Self { user, password, prefix, .. } = self;
+        Self { user: user.clone(), password: password.clone(), prefix: prefix.clone(), ..*self }
+    }
+}
+
+impl<T: Copy, N> Copy for Options<T, N> {}
+
 /// Omits the login.
-impl<T: AsRef<[u8]>> fmt::Debug for Options<T> {
+impl<T: AsRef<[u8]>, N> fmt::Debug for Options<T, N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Options")
             .field("database", &self.database)
