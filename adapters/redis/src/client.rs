@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use futures_util::future::join;
 use tenure_core::{Reply, RequestKind};
 use tenure_dialects::redis::{Ask, Layout, batch, reservation};
-use tenure_store::{Answer, Call, Executing, StoreError, TicketScope};
+use tenure_store::{Answer, Call, Executing, LockName, StoreError, TicketScope};
 use tenure_support::{
     admission::{AcquireLimit, Admitted},
     reservations::{self, Reservable},
@@ -19,7 +19,7 @@ use crate::{
     holders::HolderRecords,
     key_options::KeyOptions,
     nodes::Nodes,
-    wakeups::{Topic, Wakeups},
+    wakeups::Wakeups,
 };
 
 /// The most acquires in flight to one server, which executes them before a later renewal.
@@ -60,7 +60,7 @@ impl Client {
         let Some(seniority) = reservations::long_waiter(&call) else {
             return self.send(call).await;
         };
-        let waiters = &self.wakeups.releases.waiters;
+        let waiters = &self.wakeups.releases;
         // Boxed, so that it does not enlarge the future of every request.
         let execute =
             Box::pin(reservations::execute(self, waiters, call.lock.as_bytes(), call, seniority));
@@ -80,14 +80,14 @@ impl Client {
     /// Executes a `Watch` or an `Unwatch` for the waiter that is registered under `key`.
     pub(crate) async fn watch(&self, key: &[u8], call: Call<'_>) -> Result<Answer, StoreError> {
         self.resubscribe();
-        let waiters = &self.wakeups.releases.waiters;
+        let waiters = &self.wakeups.releases;
         let nonce = call.request.nonce();
         if let RequestKind::Unwatch { .. } = call.request {
             waiters.remove(key, nonce);
             return Ok(Reply::Released.into());
         }
         let waiter = waiters.add(key, nonce, call.notices);
-        self.nodes.listen(Topic::Releases, call.time_left).await?;
+        self.nodes.listen(&self.wakeups.channel_of(call.lock.as_bytes()), call.time_left).await?;
         waiter.keep();
         Ok(Reply::Watching.into())
     }
@@ -137,8 +137,8 @@ impl Client {
 }
 
 impl Reservable for Client {
-    fn has_wake_ups(&self) -> bool {
-        self.nodes.is_subscribed(Topic::Releases)
+    fn has_wake_ups(&self, lock: &LockName) -> bool {
+        self.nodes.is_subscribed(&self.wakeups.channel_of(lock.as_bytes()))
     }
 
     async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {

@@ -27,7 +27,6 @@ use crate::{
     fallback::{Request, args},
     server::Server,
     settings::text,
-    wakeups::Topic,
 };
 
 /// How many redirects one command follows while a cluster is being resharded.
@@ -88,9 +87,9 @@ impl Nodes {
             && entry.current().is_none_or(|open| !open.subscriber.has_started())
     }
 
-    /// Returns whether wake-ups arrive at the moment.
-    pub(crate) fn is_subscribed(&self, topic: Topic) -> bool {
-        self.entry().current().is_some_and(|open| open.subscriber.is_subscribed(topic))
+    /// Returns whether the wake-ups of `channel` arrive at the moment.
+    pub(crate) fn is_subscribed(&self, channel: &[u8]) -> bool {
+        self.entry().current().is_some_and(|open| open.subscriber.is_subscribed(channel))
     }
 
     /// Returns the open connection to a server that is not in a cluster.
@@ -101,7 +100,7 @@ impl Nodes {
     /// Subscribes to wake-ups. It fails only if the server cannot be reached for requests either.
     pub(crate) async fn listen(
         &self,
-        topic: Topic,
+        channel: &[u8],
         time_left: Option<Duration>,
     ) -> Result<(), StoreError> {
         self.has_listened.store(true, Ordering::Relaxed);
@@ -111,16 +110,16 @@ impl Nodes {
         // Allow only half the time, so that the request does not time out because of the
         // subscriber's connection.
         let limit = time_left.unwrap_or(timeouts::DEFAULT) / 2;
-        entry.connector().subscriber(&connection).subscribe(topic, limit).await;
+        entry.connector().subscriber(&connection).subscribe(channel, limit).await;
         Ok(())
     }
 
     /// Subscribes to wake-ups without waiting for that.
-    pub(crate) fn listen_in_background(&self, topic: Topic) {
+    pub(crate) fn listen_in_background(&self, channel: &[u8]) {
         self.has_listened.store(true, Ordering::Relaxed);
         let entry = self.entry();
         if let Some(connection) = entry.current() {
-            entry.connector().subscriber(&connection).start(topic);
+            entry.connector().subscriber(&connection).start(channel);
         }
     }
 
@@ -132,18 +131,18 @@ impl Nodes {
         Ok(())
     }
 
-    /// If the subscription to `topic` is being ended, returns a future that waits for that, for at
+    /// If the subscription to `channel` is being ended, returns a future that waits for that, for at
     /// most half of `time_left`.
-    pub(crate) fn ending_subscription(
+    pub(crate) fn ending_subscription<'c>(
         &self,
-        topic: Topic,
+        channel: &'c [u8],
         time_left: Option<Duration>,
-    ) -> Option<impl Future<Output = ()> + use<>> {
+    ) -> Option<impl Future<Output = ()> + use<'c>> {
         if !self.has_listened.load(Ordering::Relaxed) {
             return None;
         }
         let limit = time_left.unwrap_or(timeouts::DEFAULT) / 2;
-        self.entry().current()?.subscriber.ending(topic, limit)
+        self.entry().current()?.subscriber.ending(channel, limit)
     }
 
     /// Returns the servers that have keys, in the order of their addresses.

@@ -5,7 +5,7 @@ use tenure_dialects::redis::{self as dialect, Arg, Layout, queue};
 use tenure_store::{Answer, Call, ConnectError, StoreError};
 use tokio::time::Instant;
 
-use crate::{client::Client, connection::Limits, wakeups::Topic};
+use crate::{client::Client, connection::Limits};
 
 const REFUSED_FOR_NOW: Failure = Failure::Refused { permanent: false, retry_after: None };
 
@@ -44,7 +44,7 @@ pub(crate) async fn execute(
     let Call { request, mut time_left, notices, .. } = call;
     // A watch waits for the subscription, which an enqueue does not.
     if let RequestKind::Watch { .. } = request {
-        client.nodes.listen(Topic::HandOffs, time_left).await?;
+        client.nodes.listen(&client.wakeups.hand_off_channel, time_left).await?;
         return Ok(Reply::Watching.into());
     }
 
@@ -67,7 +67,7 @@ pub(crate) async fn execute(
     let lock = call.lock.as_bytes();
     let key = key(lock);
     let nonce = request.nonce();
-    let waiters = &client.wakeups.hand_offs.waiters;
+    let waiters = &client.wakeups.hand_offs;
     let waiter_key = Arg::from(nonce);
     let waiter_key = waiter_key.as_bytes();
     let was_waiting = waiters.contains(waiter_key);
@@ -76,7 +76,9 @@ pub(crate) async fn execute(
         waiters.add(waiter_key, nonce, notices).keep();
         // The script would find the subscription that is about to end, and the next release would
         // then take this waiter for dead and skip it.
-        if let Some(ending) = client.nodes.ending_subscription(Topic::HandOffs, time_left) {
+        if let Some(ending) =
+            client.nodes.ending_subscription(&client.wakeups.hand_off_channel, time_left)
+        {
             let started = Instant::now();
             Box::pin(ending).await;
             time_left = time_left.map(|left| left.saturating_sub(started.elapsed()));
@@ -115,7 +117,7 @@ pub(crate) async fn execute(
         waiters.remove(waiter_key, nonce);
     }
     if let Ok(Reply::Enqueued { .. } | Reply::NotYet { .. }) = reply {
-        client.nodes.listen_in_background(Topic::HandOffs);
+        client.nodes.listen_in_background(&client.wakeups.hand_off_channel);
     }
     Ok(reply?.into())
 }

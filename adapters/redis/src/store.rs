@@ -271,8 +271,8 @@ impl fmt::Debug for RedisStore {
             .field("nodes", &client.nodes)
             .field("layout", &client.layout)
             .field("guarantees", guarantees)
-            .field("waiters", &client.wakeups.releases.waiters)
-            .field("queued", &client.wakeups.hand_offs.waiters)
+            .field("waiters", &client.wakeups.releases)
+            .field("queued", &client.wakeups.hand_offs)
             .finish_non_exhaustive()
     }
 }

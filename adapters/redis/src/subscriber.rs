@@ -2,13 +2,12 @@
 //!
 //! No lock request depends on that connection. While it is missing, waiters poll.
 //!
-//! A channel is subscribed to only while somebody waits for it, and briefly afterwards, because the
-//! server sends every release to every subscriber. A waiter registers before it reads the [`State`],
-//! and a subscription ends only if nobody is registered while the state is locked. So a new waiter
-//! either keeps the subscription, or sees that it must ask for another.
+//! Each lock has a channel, which is subscribed to only while somebody waits for it, and briefly
+//! afterwards. A waiter registers before it reads the [`State`], and a subscription ends only if nobody
+//! is registered while the state is locked. So a new waiter either keeps the subscription, or sees that
+//! it must ask for another.
 
 use std::{
-    convert::Infallible,
     pin::pin,
     sync::{Arc, OnceLock},
     time::Duration,
@@ -16,7 +15,7 @@ use std::{
 
 use futures_util::{
     StreamExt as _,
-    future::{Either, select, try_join},
+    future::{Either, join_all, select, try_join_all},
 };
 use redis::{
     RedisError,
@@ -24,20 +23,20 @@ use redis::{
 };
 use tenure_core::Failure;
 use tenure_store::StoreError;
-use tenure_support::{LISTEN_LINGER, timeouts};
+use tenure_support::timeouts;
 use tokio::{
     runtime::Handle,
-    sync::watch,
+    sync::{Notify, watch},
     task::JoinSet,
-    time::{Instant, sleep_until, timeout},
+    time::{Instant, sleep_until, timeout, timeout_at},
 };
 
 use crate::{
     failure::{connection_lost, is_permanent, reply_of, server_error},
     session::Session,
-    subscriptions::{Phase, State},
+    subscriptions::{Channel, Phase, State},
     transport::{self, Stream},
-    wakeups::{Topic, Wakeups},
+    wakeups::Wakeups,
 };
 
 /// The least time between two connects, so that a full server does not get one with every poll.
@@ -48,6 +47,12 @@ const MAX_IDLE: Duration = Duration::from_secs(60);
 
 /// The longest that a request waits for a subscription to end, since the connection may hang.
 const MAX_ENDING: Duration = Duration::from_secs(1);
+
+/// How often unused subscriptions are looked for. With their linger, they end within 2 s.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
+
+/// How many subscriptions a connection may gather if the server refuses to end them.
+const MAX_KEPT: usize = 1_024;
 
 /// The subscriptions beside one [`Session`]. It connects when somebody waits, and ends when it is
 /// dropped.
@@ -62,54 +67,59 @@ pub(crate) struct Subscriber {
 struct Shared {
     session: Arc<Session>,
     wakeups: Arc<Wakeups>,
+    /// Its receivers hear only of the server's replies, so that a new waiter does not wake the others.
     state: watch::Sender<State>,
+    /// Tells the task of a new request.
+    requested: Notify,
 }
 
 impl Subscriber {
     pub(crate) fn new(session: Arc<Session>, wakeups: Arc<Wakeups>) -> Self {
-        let shared = Shared { session, wakeups, state: watch::Sender::default() };
+        let state = watch::Sender::default();
+        let shared = Shared { session, wakeups, state, requested: Notify::new() };
         Self { shared: Arc::new(shared), runtime: Handle::current(), task: OnceLock::new() }
     }
 
     /// Waits up to `limit` for the subscription. If it comes later, it wakes its waiters.
-    pub(crate) async fn subscribe(&self, topic: Topic, limit: Duration) {
-        if !self.shared.state.send_if_modified(|state| state[topic].request()) {
+    pub(crate) async fn subscribe(&self, channel: &[u8], limit: Duration) {
+        if !self.shared.update_quietly(|state| state.request(channel)) {
             return;
         }
 
-        self.spawn_task();
-        let has_outcome = |state: &State| state[topic].phase == Phase::Active || state.has_failed;
-        drop(timeout(limit, self.shared.until(has_outcome)).await);
-        self.start(topic);
+        self.wake_task();
+        let has_outcome = |state: &State| state.phase(channel) == Phase::Active || state.has_failed;
+        // It cannot fail, because `self` has the sender.
+        drop(timeout(limit, self.shared.state.subscribe().wait_for(has_outcome)).await);
+        self.start(channel);
     }
 
     /// Subscribes in the background, unless the subscription is active. Once it is, its waiters
     /// are woken, in case they missed a wake-up.
-    pub(crate) fn start(&self, topic: Topic) {
-        if self.shared.state.send_if_modified(|state| state[topic].request_after_gap()) {
-            self.spawn_task();
+    pub(crate) fn start(&self, channel: &[u8]) {
+        if self.shared.update_quietly(|state| state.request_after_gap(channel)) {
+            self.wake_task();
         }
     }
 
     /// Starts the subscriptions of those who already wait.
     pub(crate) fn restore(&self) {
-        for topic in self.shared.wakeups.awaited() {
-            self.start(topic);
+        for channel in self.shared.wakeups.awaited() {
+            self.start(&channel);
         }
     }
 
     /// If the subscription is being ended, returns a future that waits up to `limit` for that.
-    pub(crate) fn ending(
+    pub(crate) fn ending<'c>(
         &self,
-        topic: Topic,
+        channel: &'c [u8],
         limit: Duration,
-    ) -> Option<impl Future<Output = ()> + use<>> {
-        if self.shared.state.borrow()[topic].phase != Phase::Ending {
+    ) -> Option<impl Future<Output = ()> + use<'c>> {
+        if self.shared.state.borrow().phase(channel) != Phase::Ending {
             return None;
         }
         let mut state = self.shared.state.subscribe();
         Some(async move {
-            let ended = state.wait_for(|state| state[topic].phase != Phase::Ending);
+            let ended = state.wait_for(|state| state.phase(channel) != Phase::Ending);
             drop(timeout(limit.min(MAX_ENDING), ended).await);
         })
     }
@@ -118,11 +128,12 @@ impl Subscriber {
         self.task.get().is_some()
     }
 
-    pub(crate) fn is_subscribed(&self, topic: Topic) -> bool {
-        self.shared.state.borrow()[topic].phase == Phase::Active
+    pub(crate) fn is_subscribed(&self, channel: &[u8]) -> bool {
+        self.shared.state.borrow().phase(channel) == Phase::Active
     }
 
-    fn spawn_task(&self) {
+    fn wake_task(&self) {
+        self.shared.requested.notify_one();
         self.task.get_or_init(|| {
             let mut task = JoinSet::new();
             task.spawn_on(Arc::clone(&self.shared).run(), &self.runtime);
@@ -139,41 +150,45 @@ impl Shared {
             self.request_for_waiters();
             let started = Instant::now();
             if let Err(error) = self.receive().await {
-                self.state.send_modify(State::fail);
                 if is_permanent(&error) {
                     tracing::warn!(%error, "the server refuses wake-ups, so waiters poll");
-                    return;
+                    break;
                 }
                 tracing::debug!(%error, "waiters poll until wake-ups are restored");
 
+                self.state.send_modify(State::fail);
                 sleep_until(started + RECONNECT_INTERVAL).await;
                 self.request_for_waiters();
             }
 
-            self.until(|state| !state.is_idle()).await;
+            self.until_needed().await;
             // The session's replacement has its own subscriber, and may be on another server.
             if !self.session.is_healthy() {
-                self.state.send_modify(State::fail);
-                return;
+                break;
             }
             self.state.send_modify(|state| state.has_failed = false);
         }
+        self.state.send_modify(State::close);
     }
 
-    /// Requests the subscriptions that waiters had on an earlier connection.
     fn request_for_waiters(&self) {
-        self.state.send_modify(|state| {
-            for topic in self.wakeups.awaited() {
-                if !state[topic].is_requested {
-                    state[topic].request_after_gap();
-                }
-            }
-        });
+        self.update_quietly(|state| state.restore(&self.wakeups.awaited()));
     }
 
-    async fn until(&self, condition: impl FnMut(&State) -> bool) {
-        // It cannot fail, because `self` has the sender.
-        drop(self.state.subscribe().wait_for(condition).await);
+    /// Changes the state in a way that no caller waits for.
+    fn update_quietly<T: Default>(&self, update: impl FnOnce(&mut State) -> T) -> T {
+        let mut result = T::default();
+        self.state.send_if_modified(|state| {
+            result = update(state);
+            false
+        });
+        result
+    }
+
+    async fn until_needed(&self) {
+        while self.state.borrow().is_idle() {
+            self.requested.notified().await;
+        }
     }
 
     /// Connects, and passes messages on until the connection fails or has been idle for long.
@@ -182,25 +197,12 @@ impl Shared {
         let connecting = timeouts::connection(address, address.connect_timeout, self.connect());
         let (commands, messages) = connecting.await?.split();
 
-        let releases = self.serve(Topic::Releases, commands.clone());
-        let hand_offs = self.serve(Topic::HandOffs, commands);
-        let serving = pin!(try_join(releases, hand_offs));
+        let serving = pin!(self.serve(&commands));
         let forwarding = pin!(self.forward(messages));
-        let idle = pin!(self.until_long_idle());
-        match select(select(serving, forwarding), idle).await {
-            Either::Left((Either::Left((Err(error), _)), _)) => Err(error),
-            Either::Left((Either::Right(_), _)) => {
+        match select(serving, forwarding).await {
+            Either::Left((result, _)) => result,
+            Either::Right(_) => {
                 Err(StoreError::not_sent(format!("{address}: the connection for wake-ups ended")))
-            }
-            Either::Right(_) => Ok(()),
-        }
-    }
-
-    async fn until_long_idle(&self) {
-        loop {
-            self.until(State::is_idle).await;
-            if timeout(MAX_IDLE, self.until(|state| !state.is_idle())).await.is_err() {
-                return;
             }
         }
     }
@@ -215,71 +217,82 @@ impl Shared {
         opened.map_err(|error| self.explain(&error).with_failure(Failure::NotSent))
     }
 
-    /// Subscribes to `topic` whenever that is requested, until its waiters have left.
-    async fn serve(
-        &self,
-        topic: Topic,
-        mut commands: PubSubSink,
-    ) -> Result<Infallible, StoreError> {
-        let channel = &self.wakeups.channel(topic).name;
-        loop {
-            self.until(|state| state[topic].is_requested).await;
-            timeouts::reply(self.session.address(), self.add_channel(&mut commands, channel))
-                .await?;
-            self.activate(topic);
-            self.end_when_unused(topic, &mut commands).await?;
-        }
-    }
-
-    fn activate(&self, topic: Topic) {
-        let mut had_gap = false;
-        self.state.send_modify(|state| had_gap = state[topic].activate());
-        if had_gap {
-            self.wakeups.channel(topic).waiters.wake_all();
-        }
-    }
-
-    /// Unsubscribes once nobody has waited for a while. If the server refuses that, it returns an
-    /// error, so that the subscription ends with the connection.
-    async fn end_when_unused(
-        &self,
-        topic: Topic,
-        commands: &mut PubSubSink,
-    ) -> Result<(), StoreError> {
-        let channel = self.wakeups.channel(topic);
-        loop {
-            channel.waiters.idle_for(LISTEN_LINGER).await;
-            let is_ending = self.state.send_if_modified(|state| {
-                let is_unused = channel.waiters.is_empty();
-                if is_unused {
-                    state[topic].phase = Phase::Ending;
-                }
-                is_unused
-            });
-            if !is_ending {
-                continue;
+    /// Starts and ends subscriptions, until there has been none for long.
+    async fn serve(&self, commands: &PubSubSink) -> Result<(), StoreError> {
+        let mut may_unsubscribe = true;
+        while timeout(MAX_IDLE, self.until_needed()).await.is_ok() {
+            let sweep = Instant::now() + SWEEP_INTERVAL;
+            while Instant::now() < sweep {
+                self.subscribe_requested(commands).await?;
+                drop(timeout_at(sweep, self.requested.notified()).await);
             }
 
-            let unsubscribing =
-                async { Ok::<_, StoreError>(commands.unsubscribe(&channel.name).await) };
-            let Err(cause) = timeouts::reply(self.session.address(), unsubscribing).await? else {
-                self.state.send_modify(|state| state[topic].phase = Phase::Inactive);
-                return Ok(());
-            };
-
-            // Waiters still need the connection, and in a queue they would lose their places.
-            let is_refusal = reply_of(&cause).is_some();
-            let Some(awaited) = self.wakeups.awaited().next().filter(|_| is_refusal) else {
-                return Err(self.explain(&cause).with_failure(Failure::NotSent));
-            };
-            self.activate(topic);
-            self.wakeups.channel(awaited).waiters.idle_for(LISTEN_LINGER).await;
+            if may_unsubscribe || !self.must_stay_open() {
+                may_unsubscribe = self.end_unused(commands).await?;
+            }
         }
+        Ok(())
+    }
+
+    /// Each channel has a command of its own, because the library expects one reply to a command.
+    async fn subscribe_requested(&self, commands: &PubSubSink) -> Result<(), StoreError> {
+        let channels = self.update_quietly(State::take_requested);
+        if channels.is_empty() {
+            return Ok(());
+        }
+
+        let adding = channels.iter().map(|channel| self.add_channel(commands.clone(), channel));
+        timeouts::reply(self.session.address(), try_join_all(adding)).await?;
+        self.activate(&channels);
+        Ok(())
+    }
+
+    fn activate(&self, channels: &[Channel]) {
+        let mut with_gap = Vec::new();
+        self.state.send_modify(|state| {
+            for channel in channels {
+                if state.activate(channel) {
+                    with_gap.push(channel.as_slice());
+                }
+            }
+        });
+        self.wakeups.wake_after_gap(&with_gap);
+    }
+
+    /// Unsubscribes where nobody has waited for a while, and returns whether the server allows that.
+    /// If it does not, this returns an error when it can, so that they end with the connection.
+    async fn end_unused(&self, commands: &PubSubSink) -> Result<bool, StoreError> {
+        let channels = self.update_quietly(|state| state.begin_ending(&self.wakeups.awaited()));
+        if channels.is_empty() {
+            return Ok(true);
+        }
+
+        let remove = async |channel: &Channel| commands.clone().unsubscribe(channel).await;
+        let removing = async { Ok::<_, StoreError>(join_all(channels.iter().map(remove)).await) };
+        let replies = timeouts::reply(self.session.address(), removing).await?;
+
+        let mut kept = Vec::new();
+        for (channel, reply) in channels.into_iter().zip(replies) {
+            match reply {
+                Ok(()) => self.state.send_modify(|state| state.ended(&channel)),
+                Err(cause) if reply_of(&cause).is_some() && self.must_stay_open() => {
+                    kept.push(channel);
+                }
+                Err(cause) => return Err(self.explain(&cause).with_failure(Failure::NotSent)),
+            }
+        }
+        self.activate(&kept);
+        Ok(kept.is_empty())
+    }
+
+    /// Waiters need the connection, and in a queue they would lose their places without it.
+    fn must_stay_open(&self) -> bool {
+        self.wakeups.has_waiters() && self.state.borrow().len() <= MAX_KEPT
     }
 
     async fn add_channel(
         &self,
-        commands: &mut PubSubSink,
+        mut commands: PubSubSink,
         channel: &[u8],
     ) -> Result<(), StoreError> {
         let Err(cause) = commands.subscribe(channel).await else { return Ok(()) };
@@ -295,9 +308,9 @@ impl Shared {
 
     async fn forward(&self, mut messages: PubSubStream) {
         while let Some(message) = messages.next().await {
-            // A prefix is text, so a channel is too.
-            let channel = message.get_channel_name().as_bytes();
-            self.wakeups.receive(channel, message.get_payload_bytes());
+            // A lock's name, and so its channel, need not be text.
+            let channel: Channel = message.get_channel().unwrap_or_default();
+            self.wakeups.receive(&channel, message.get_payload_bytes());
         }
     }
 

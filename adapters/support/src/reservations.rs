@@ -6,14 +6,14 @@
 use std::{borrow::Borrow, hash::Hash};
 
 use tenure_core::{Reply, RequestKind, Seniority};
-use tenure_store::{Answer, Call, StoreError};
+use tenure_store::{Answer, Call, LockName, StoreError};
 
 use crate::waiters::Waiters;
 
 /// A store whose exclusive locks can be reserved.
 pub trait Reservable: Sync {
-    /// Returns whether releases wake this client at the moment.
-    fn has_wake_ups(&self) -> bool;
+    /// Returns whether releases of `lock` wake this client at the moment.
+    fn has_wake_ups(&self, lock: &LockName) -> bool;
 
     /// Executes `call`. An acquire carries the seniority in its notices.
     fn send(&self, call: Call<'_>) -> impl Future<Output = Result<Answer, StoreError>> + Send;
@@ -40,7 +40,8 @@ pub async fn execute<K: Hash + Eq + Borrow<Q>, Q: Hash + Eq + ?Sized, T>(
     call: Call<'_>,
     seniority: Seniority,
 ) -> Result<Answer, StoreError> {
-    let can_reserve = matches!(call.request, RequestKind::Acquire { .. }) && store.has_wake_ups();
+    let can_reserve =
+        matches!(call.request, RequestKind::Acquire { .. }) && store.has_wake_ups(call.lock);
     if can_reserve {
         waiters.allow_reserving(key, seniority.id);
     }

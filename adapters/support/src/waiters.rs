@@ -22,8 +22,8 @@ use crate::locked;
 #[doc(hidden)]
 pub const LISTEN_LINGER: Duration = Duration::from_secs(2);
 
-/// The local waiters of a store that has one subscription for all locks, by the key of the wake-up
-/// that each expects. Each waiter may carry a state `T`.
+/// The local waiters of a store, by the key of the wake-up that each expects. Each waiter may carry a
+/// state `T`.
 ///
 /// A wake-up's key is only looked up and never stored, so a server cannot make the registry grow.
 /// Waiters are notified after the registry is unlocked, so a notification may call back into it.
@@ -214,9 +214,9 @@ impl<K: Hash + Eq, T> Waiters<K, T> {
     #[doc(hidden)]
     pub fn keys<C: FromIterator<K>>(&self) -> C
     where
-        K: Copy,
+        K: Clone,
     {
-        locked(&self.by_key).keys().copied().collect()
+        locked(&self.by_key).keys().cloned().collect()
     }
 
     /// Returns whether nobody waits.

@@ -61,7 +61,7 @@ impl Store {
 }
 
 impl Reservable for Store {
-    fn has_wake_ups(&self) -> bool {
+    fn has_wake_ups(&self, _: &LockName) -> bool {
         true
     }
 

@@ -249,7 +249,7 @@ impl LeaseBackend for Backend {
 }
 
 impl Reservable for Backend {
-    fn has_wake_ups(&self) -> bool {
+    fn has_wake_ups(&self, _: &LockName) -> bool {
         self.scheduler.connection().current().is_some_and(|open| open.is_listening())
     }
 

@@ -155,7 +155,7 @@ async fn waiter_resubscribes_after_subscription_is_killed() {
     nodes[0].raw::<()>(&["CLIENT", "KILL", "TYPE", "PUBSUB"]).await;
     until("the waiter is subscribed", async || {
         send(&waiter, &lock, acquire(2)).await.unwrap();
-        let numsub = ["PUBSUB", "NUMSUB", "__tenure:1:free"];
+        let numsub = ["PUBSUB", "NUMSUB", &format!("__tenure:1:free:{lock}")];
         nodes[0].raw::<(String, u64)>(&numsub).await.1 == 1
     })
     .await;

@@ -5,7 +5,6 @@ use std::{sync::mpsc, time::Duration};
 use tenure_core::{Reply, RequestKind};
 use tenure_redis::RedisStore;
 use tenure_store::LockName;
-use tenure_support::LISTEN_LINGER;
 use tokio::{
     task::{spawn_blocking, yield_now},
     time::{Instant, advance, pause},
@@ -13,11 +12,11 @@ use tokio::{
 
 use crate::{asking::*, sharing::send_shared_with, support::Server};
 
-const RELEASES: &str = "__tenure:1:free";
+const RELEASES: &str = "__tenure:1:free:*";
 const HAND_OFFS: &str = "__tenure:1:turn:*";
 
-/// Timers are rounded up to this.
-const TICK: Duration = Duration::from_millis(1);
+/// The longest that a subscription may outlive its last waiter.
+const LINGER: Duration = Duration::from_secs(2);
 
 /// Stops the runtime's clock, so that only [`advance`] moves it, until this is dropped. After two
 /// minutes of real time the clock jumps to each timer, so that a test that hangs fails.
@@ -93,7 +92,7 @@ fn options(is_fair: bool) -> &'static str {
 }
 
 #[tokio::test]
-async fn the_subscription_ends_after_two_seconds_and_its_connection_after_a_minute() {
+async fn the_subscription_ends_within_two_seconds_and_its_connection_after_a_minute() {
     let _clock = StoppedClock::new();
     for is_fair in [false, true] {
         let server = Server::start(&[]);
@@ -104,11 +103,11 @@ async fn the_subscription_ends_after_two_seconds_and_its_connection_after_a_minu
         // The second wait finds the connection still open.
         for _ in 0..2 {
             wait_once(&holder, &waiter, is_fair).await;
-            advance(Duration::from_millis(1_990)).await;
+            advance(Duration::from_millis(1_200)).await;
             settle(&server).await;
             assert!(is_subscribed(&server, "*").await);
 
-            advance(Duration::from_millis(20)).await;
+            advance(Duration::from_millis(790)).await;
             until("it unsubscribes", async || !is_subscribed(&server, "*").await).await;
             settle(&server).await;
             advance(Duration::from_secs(59)).await;
@@ -150,7 +149,7 @@ async fn each_channel_stays_only_for_its_own_waiters() {
         for request in [watch(3), unwatch(3)] {
             send_shared_with(&store, &lock, request, &ignore_notices()).await;
         }
-        advance(LISTEN_LINGER + TICK).await;
+        advance(LINGER).await;
         settle(&server).await;
 
         // Closing the connection would cost the writer its place.
@@ -160,9 +159,57 @@ async fn each_channel_stays_only_for_its_own_waiters() {
         assert_eq!(proxy.connections(), 2);
 
         ask(&store, &lock, release(2)).await;
-        advance(LISTEN_LINGER + TICK).await;
+        advance(LINGER).await;
         until("it leaves both", async || !is_subscribed(&server, "*").await).await;
     }
+}
+
+/// Lets `time` pass in small steps, as it would.
+async fn pass(server: &Server, time: Duration) {
+    let end = Instant::now() + time;
+    while Instant::now() < end {
+        advance(Duration::from_millis(50)).await;
+        run(server, "PING").await;
+    }
+}
+
+#[tokio::test]
+async fn a_locks_subscription_ends_while_the_client_waits_for_another() {
+    let _clock = StoppedClock::new();
+    let server = Server::start(&[]);
+    let store = server.store().await;
+    let [stays, leaves] = ["stays", "leaves"].map(name);
+    ask(&store, &stays, watch(1)).await;
+    ask(&store, &leaves, watch(2)).await;
+
+    pass(&server, 2 * LINGER).await;
+    assert!(is_subscribed(&server, "__tenure:1:free:leaves").await);
+    ask(&store, &leaves, unwatch(2)).await;
+    pass(&server, LINGER).await;
+
+    until("it unsubscribes", async || !is_subscribed(&server, "*:leaves").await).await;
+    assert!(is_subscribed(&server, "__tenure:1:free:stays").await);
+}
+
+#[tokio::test]
+async fn a_user_who_may_not_unsubscribe_does_not_gather_subscriptions() {
+    let _clock = StoppedClock::new();
+    let server = Server::start(&[]);
+    run(&server, "ACL SETUSER default -unsubscribe").await;
+    let store = server.store().await;
+    ask(&store, &name("stays"), watch(1)).await;
+
+    for number in 0..1_100 {
+        let lock = name(format!("order:{number}"));
+        ask(&store, &lock, watch(2)).await;
+        ask(&store, &lock, unwatch(2)).await;
+    }
+    advance(LINGER).await;
+
+    let has_only_the_last = async || {
+        server.raw::<Vec<String>>(&["PUBSUB", "CHANNELS"]).await == ["__tenure:1:free:stays"]
+    };
+    until("it connects again", has_only_the_last).await;
 }
 
 #[tokio::test]
@@ -175,7 +222,7 @@ async fn a_user_who_may_not_unsubscribe_disconnects_and_is_woken_again() {
 
     for _ in 0..2 {
         wait_once(&holder, &waiter, false).await;
-        advance(LISTEN_LINGER + TICK).await;
+        advance(LINGER).await;
         until("it disconnects", async || !is_subscribed(&server, "*").await).await;
     }
 }
@@ -195,7 +242,7 @@ async fn an_enqueue_does_not_overtake_the_end_of_the_subscription() {
 
     // Delay `UNSUBSCRIBE` on its way, and keep the next `SUBSCRIBE` from succeeding.
     proxy.detain(Some(0));
-    advance(LISTEN_LINGER + TICK).await;
+    advance(LINGER).await;
     settle(&server).await;
     run(&server, "ACL SETUSER default -subscribe").await;
     let deliver = async {
@@ -223,7 +270,7 @@ async fn a_waiter_that_arrives_while_the_subscription_ends_misses_nothing() {
         for race in 0..RACES {
             wait_once(&holder, &waiter, is_fair).await;
             // The next waiter arrives just before the end, during it, or just after it.
-            advance(LISTEN_LINGER + TICK).await;
+            advance(LINGER).await;
             for _ in 0..race % 16 {
                 yield_now().await;
             }

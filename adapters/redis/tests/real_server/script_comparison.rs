@@ -143,8 +143,13 @@ struct Step {
 
 impl Step {
     /// The references take the word `clock` for clock tokens, and today's scripts `counter` for others.
+    /// Only the reference of a batch takes a channel.
     fn for_current_script(&self) -> Self {
         let mut args = self.args.clone();
+        if self.script == "batch" {
+            args.remove(0);
+        }
+
         let is_cancellation = self.script == "waiter" && args.len() == 1;
         if ["waiter", "shared", "permit"].contains(&self.script)
             && !is_cancellation

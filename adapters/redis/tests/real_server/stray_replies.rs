@@ -19,7 +19,7 @@ use crate::{
 
 /// Values of a type that no script returns.
 const WRONG_TYPES: [&str; 5] = [
-    "*3\r\n$7\r\nmessage\r\n$15\r\n__tenure:1:free\r\n$1\r\na\r\n",
+    "*3\r\n$7\r\nmessage\r\n$17\r\n__tenure:1:free:a\r\n$1\r\na\r\n",
     ">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n",
     "+OK\r\n",
     ":1\r\n",

@@ -221,7 +221,7 @@ fn acquire_unless_reserved(
 }
 
 impl Reservable for Link {
-    fn has_wake_ups(&self) -> bool {
+    fn has_wake_ups(&self, _: &LockName) -> bool {
         self.kind() == StoreKind::Notifying
     }
 
