@@ -2,9 +2,11 @@
 
 mod command;
 mod dump;
+mod fleet;
 mod stores;
 
 pub use command::{Running, Tenure, poll};
+pub use fleet::compete;
 pub use stores::{Deployment, FORMAT_2_STORES, STORES, Store};
 
 /// Returns lock names that a store has to escape or hash: one with special characters, one long.

@@ -10,7 +10,9 @@ use std::{
 use anyhow::{Result, anyhow, ensure};
 use libtest_mimic::{Arguments, Trial};
 use serde_json::Value;
-use tenure_compat::{Deployment, FORMAT_2_STORES, STORES, Store, Tenure, awkward_names, poll};
+use tenure_compat::{
+    Deployment, FORMAT_2_STORES, STORES, Store, Tenure, awkward_names, compete, poll,
+};
 
 /// The exit code for a lease that has ended.
 const ENDED: i32 = 70;
@@ -18,6 +20,9 @@ const ENDED: i32 = 70;
 const BUSY: i32 = 75;
 /// The exit code for a stale token.
 const STALE: i32 = 77;
+
+/// The stores on which the builds do not hear each other's releases.
+const WITH_FLEET: [&str; 2] = ["redis", "redis_fair"];
 
 /// Takes the build that acts first, the other build, and a name that no other scenario uses.
 type Scenario = fn(&Tenure, &Tenure, &str) -> Result<()>;
@@ -66,6 +71,10 @@ fn main() -> Result<ExitCode> {
         }
         if store.has_readers {
             trials.push(trial(store, &Arc::default(), "readers", Order::Upgraded, readers));
+        }
+        if WITH_FLEET.contains(&store.name) {
+            let run = || fleet(store).map_err(|error| format!("{error:#}").into());
+            trials.push(Trial::test(format!("{}::fleet", store.name), run));
         }
     }
     Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
@@ -133,6 +142,18 @@ fn trial(
     Trial::test(format!("{}::{name}::{label}", store.name), move || {
         run().map_err(|error| format!("{error:#}").into())
     })
+}
+
+/// Processes of both builds compete for one lock. Their turns depend on the machine, and are only printed.
+fn fleet(store: &'static Store) -> Result<()> {
+    let deployment = store.deploy(Tenure::released)?;
+    let builds = [&Tenure::released(&deployment.url)?, &Tenure::current(&deployment.url)?];
+    let [released, current] = compete(builds, "fleet")?;
+    println!(
+        "{}: the released build had {released} turns, and the current one {current}",
+        store.name
+    );
+    Ok(())
 }
 
 /// Readers and the released exclusive lock keep each other out, and draw from one counter.

@@ -12,6 +12,9 @@ use regex::Regex;
 /// A token that is the server's time in microseconds.
 const CLOCK_TOKEN: &str = r"\b\d{16}\b";
 
+/// The channel on which earlier releases published every release. Their waiters poll without it.
+const COMMON_CHANNEL: &str = "channel __tenure:1:free";
+
 /// Fails unless `dump` contains each line of every release's fixture `name`. A clock token
 /// stands for any token, because earlier releases counted from 1.
 pub(crate) fn compare(name: &str, dump: &[String]) -> Result<()> {
@@ -19,7 +22,7 @@ pub(crate) fn compare(name: &str, dump: &[String]) -> Result<()> {
     let fixtures = releases.flat_map(|release| fs::read_to_string(path(&release?.path(), name)));
     let fixtures: String = fixtures.collect();
     ensure!(!fixtures.trim().is_empty(), "no release has the layout {name}");
-    let released: BTreeSet<_> = fixtures.lines().collect();
+    let released: BTreeSet<_> = fixtures.lines().filter(|line| *line != COMMON_CHANNEL).collect();
     let current: BTreeSet<_> = dump.iter().map(String::as_str).collect();
     let mut missing: Vec<_> = released.difference(&current).copied().collect();
     let added: Vec<_> = current.difference(&released).copied().collect();
