@@ -846,8 +846,7 @@ tenure_result tenure_redis_lock_set_poll_pause(tenure_redis_lock *lock,
 // channel while it waits. If the server refuses RESP3 or SUBSCRIBE, it polls.
 //
 // Returns TENURE_ERROR_UNSUPPORTED between an acquire and its TENURE_ACTION_FINISHED.
-tenure_result tenure_redis_lock_set_wake_ups(tenure_redis_lock *lock,
-                                             uint32_t enabled);
+tenure_result tenure_redis_lock_set_wake_ups(tenure_redis_lock *lock, uint32_t enabled);
 
 // Sets whether tokens count from 1 (1), like `tokens=counter` in an address, or are raised to the
 // server's time in microseconds (0, the default). Counted tokens go back if the server loses data, and
