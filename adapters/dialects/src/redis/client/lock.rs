@@ -31,6 +31,7 @@ pub struct Lock<N, T = N> {
     lease: Lease,
     connection: Connection<T>,
     state: State,
+    reserving: Reserving,
     /// The setting of [`set_wake_ups`](Self::set_wake_ups).
     has_wake_ups: bool,
 }
@@ -58,6 +59,7 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
             lease: Lease::new(config, 1),
             connection: Connection::new(options),
             state: State::Idle { is_gone: false },
+            reserving: Reserving::Off,
             has_wake_ups: false,
         }
     }
@@ -174,12 +176,12 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
 
         self.connection.set_name(name);
         self.connection.renew_salt();
-        let reserving = if self.has_wake_ups {
+        self.reserving = if self.has_wake_ups {
             Reserving::new(Reserver::with_wake_ups(now, entropy, wait))
         } else {
             Reserving::Off
         };
-        self.state = State::Waiting { reserving, has_withdrawn: false };
+        self.state = State::Waiting { has_withdrawn: false };
         self.lease.handle(now, Input::Acquire { entropy, wait });
         Ok(())
     }
@@ -285,19 +287,23 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
                 return Action::Event(Event::Closed);
             }
 
-            match self.postponed().unwrap_or_else(|| self.lease.poll()) {
-                Output::Event { event, .. } => {
-                    if let Some(event) = self.take_event(event) {
-                        return Action::Event(event);
-                    }
+            let output = self.postponed().unwrap_or_else(|| self.lease.poll());
+            let has_withdrawn = matches!(self.state, State::Waiting { has_withdrawn: true });
+            if let Output::Event { event, .. } = &output {
+                self.follow(event);
+            }
+
+            match output {
+                Output::Event { event: Event::Released { .. }, .. } if self.found_gone() => {
+                    return Action::Event(Event::Lost { reason: LossReason::Gone });
                 }
+                Output::Event { event: Event::Denied { .. }, .. } if has_withdrawn => {
+                    return Action::Event(Event::Denied { reason: DenyReason::Cancelled });
+                }
+                Output::Event { event: Event::Closed, .. } => {}
+                Output::Event { event, .. } => return Action::Event(event),
                 Output::Request { op, kind, respond_by } => {
-                    let seniority = match &mut self.state {
-                        State::Waiting { reserving, .. } => {
-                            reserving.send(now, kind, self.connection.is_subscribed())
-                        }
-                        _ => None,
-                    };
+                    let seniority = self.reserving.send(now, kind, self.connection.is_subscribed());
                     if self.connection.start(now, op, kind, seniority, respond_by).is_err() {
                         self.lease.handle(now, Input::Failed { op, failure: Failure::NotSent });
                     }
@@ -308,39 +314,34 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
         self.connection.next_action(alarm)
     }
 
-    /// Follows an event of the lease, and returns the one that the host gets now.
-    fn take_event(&mut self, event: Event) -> Option<Event> {
-        let has_withdrawn = matches!(self.state, State::Waiting { has_withdrawn: true, .. });
-        self.state.follow(event);
-        if !matches!(self.state, State::Waiting { .. }) {
-            self.connection.wake_ups().is_wanted = false;
-        }
-
-        match event {
-            Event::Released { .. } if self.found_gone() => {
-                Some(Event::Lost { reason: LossReason::Gone })
+    /// Moves to the stage that an event of the lease begins, if it begins one.
+    const fn follow(&mut self, event: &Event) {
+        self.state = match event {
+            Event::Acquired { .. } => {
+                self.reserving = Reserving::Off;
+                State::Granted { is_gone: false }
             }
-            Event::Denied { .. } if has_withdrawn => {
-                Some(Event::Denied { reason: DenyReason::Cancelled })
-            }
-            Event::Closed => None,
-            _ => Some(event),
-        }
+            Event::Denied { .. } => State::Denied,
+            Event::Closed => State::Closing { is_gone: self.state.is_gone() },
+            _ => return,
+        };
+        self.connection.wake_ups().is_wanted = false;
     }
 
     /// Ends the reservation of a lease that has closed. Returns whether the lock has become idle, for
     /// which the subscription must have ended too.
     fn finish_closing(&mut self, now: Instant) -> bool {
-        let State::Closing { reserving, is_gone } = &mut self.state else { return false };
-        reserving.cancel(now, self.lease.config().attempt_timeout(), &mut self.connection);
+        let State::Closing { is_gone } = self.state else { return false };
+        self.reserving.cancel(now, self.lease.config().attempt_timeout(), &mut self.connection);
 
-        let is_cancelling = matches!(reserving, Reserving::Cancelling) && self.connection.is_busy();
+        let is_cancelling =
+            matches!(self.reserving, Reserving::Cancelling) && self.connection.is_busy();
         let is_unsubscribing = self.connection.must_change_subscription()
             || self.connection.is_changing_subscription();
         if is_cancelling || is_unsubscribing {
             return false;
         }
-        self.state = State::Idle { is_gone: *is_gone };
+        self.state = State::Idle { is_gone };
         true
     }
 

@@ -1,19 +1,12 @@
 //! The stages of a [`Lock`](super::Lock)'s acquire, as its host has seen them.
 
-use tenure_core::Event;
-
-use super::reserving::Reserving;
-
-/// It follows the lease's events as they are polled, so the lease itself may be further on.
-///
-/// For `is_gone`, see [`is_gone`](Self::is_gone). It outlives the grant, until the next acquire.
+/// A stage. It follows the lease's events as they are polled, so the lease itself may be further on.
 #[derive(Clone, Copy)]
 pub(super) enum State {
     /// No acquire has begun since the last `Closed` was polled.
     Idle { is_gone: bool },
     /// The acquire has been neither granted nor denied.
     Waiting {
-        reserving: Reserving,
         /// Whether `release` has withdrawn a request that was not sent yet. The lease sees that as a
         /// failure, for which it denies a single try.
         has_withdrawn: bool,
@@ -21,35 +14,21 @@ pub(super) enum State {
     /// The acquire was granted. The lease may have ended since, but has not closed.
     Granted { is_gone: bool },
     /// The acquire was denied, and the lease has not closed.
-    Denied { reserving: Reserving },
+    Denied,
     /// The lease has closed. The `Closed` event is held back until the reservation and the
     /// subscription have ended too, because the host stops reading after that event.
-    Closing { reserving: Reserving, is_gone: bool },
+    Closing { is_gone: bool },
 }
 
 impl State {
-    /// Moves on at an event of the lease.
-    pub(super) const fn follow(&mut self, event: Event) {
-        *self = match (*self, event) {
-            (Self::Waiting { .. }, Event::Acquired { .. }) => Self::Granted { is_gone: false },
-            (Self::Waiting { reserving, .. }, Event::Denied { .. }) => Self::Denied { reserving },
-            (Self::Waiting { reserving, .. } | Self::Denied { reserving }, Event::Closed) => {
-                Self::Closing { reserving, is_gone: false }
-            }
-            (Self::Granted { is_gone }, Event::Closed) => {
-                Self::Closing { reserving: Reserving::Off, is_gone }
-            }
-            _ => return,
-        };
-    }
-
-    /// Returns whether a renewal found the lease gone. The lease ignores that reply after a release.
-    pub(super) const fn is_gone(&self) -> bool {
-        match *self {
-            Self::Granted { is_gone } | Self::Closing { is_gone, .. } | Self::Idle { is_gone } => {
+    /// Returns whether a renewal found the last acquire's lease gone. The lease ignores that reply after
+    /// a release.
+    pub(super) const fn is_gone(self) -> bool {
+        match self {
+            Self::Granted { is_gone } | Self::Closing { is_gone } | Self::Idle { is_gone } => {
                 is_gone
             }
-            Self::Waiting { .. } | Self::Denied { .. } => false,
+            Self::Waiting { .. } | Self::Denied => false,
         }
     }
 }
