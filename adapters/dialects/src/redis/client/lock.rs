@@ -159,7 +159,7 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
     }
 
     const fn check_idle(&self) -> Result<(), UsageError> {
-        if let State::Idle { .. } = self.state { Ok(()) } else { Err(UsageError::Busy) }
+        if self.state.is_idle() { Ok(()) } else { Err(UsageError::Busy) }
     }
 
     fn start(
@@ -316,15 +316,16 @@ impl<N: AsRef<[u8]>, T: AsRef<[u8]>> Lock<N, T> {
 
     /// Moves to the stage that an event of the lease begins, if it begins one.
     const fn follow(&mut self, event: &Event) {
-        self.state = match event {
-            Event::Acquired { .. } => {
-                self.reserving = Reserving::Off;
-                State::Granted { is_gone: false }
-            }
-            Event::Denied { .. } => State::Denied,
-            Event::Closed => State::Closing { is_gone: self.state.is_gone() },
-            _ => return,
-        };
+        if let Event::Acquired { .. } = event {
+            self.state = State::Granted { is_gone: false };
+            self.reserving = Reserving::Off;
+        } else if let Event::Denied { .. } = event {
+            self.state = State::Denied;
+        } else if let Event::Closed = event {
+            self.state = State::Closing { is_gone: self.state.is_gone() };
+        } else {
+            return;
+        }
         self.connection.wake_ups().is_wanted = false;
     }
 
@@ -413,10 +414,7 @@ fn build(config: LeaseConfigBuilder) -> Result<LeaseConfig, UsageError> {
 
 impl<N: AsRef<[u8]>, T: AsRef<[u8]>> fmt::Debug for Lock<N, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = match self.state {
-            State::Idle { .. } => self.name.as_ref(),
-            _ => self.connection.name(),
-        };
+        let name = if self.state.is_idle() { self.name.as_ref() } else { self.connection.name() };
         f.debug_struct("Lock")
             .field("name", &format_args!("\"{}\"", name.escape_ascii()))
             .field("connection", &self.connection)

@@ -21,6 +21,10 @@ pub(super) enum State {
 }
 
 impl State {
+    pub(super) const fn is_idle(self) -> bool {
+        matches!(self, Self::Idle { .. })
+    }
+
     /// Returns whether a renewal found the last acquire's lease gone. The lease ignores that reply after
     /// a release.
     pub(super) const fn is_gone(self) -> bool {
