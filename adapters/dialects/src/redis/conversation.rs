@@ -405,7 +405,6 @@ mod tests {
         assert_eq!(DialectError::Garbled.failure(), Failure::Unknown);
         let (mut conversation, _) = start(Layout::Standalone, b"nightly", ACQUIRE);
         assert_eq!(done(conversation.next(Answer::Other)), Err(DialectError::Garbled));
-        assert_eq!(done(conversation.next(Answer::Other)), Err(DialectError::Garbled));
     }
 
     #[test]

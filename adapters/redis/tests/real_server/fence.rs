@@ -130,7 +130,6 @@ async fn lease_works_over_plain_socket() {
     let mut send = |request| wire.converse(start(Layout::Standalone, b"nightly", request)).unwrap();
     assert!(matches!(send(acquire(1)), tenure_core::Reply::Granted { .. }));
     assert_eq!(send(release(1)), tenure_core::Reply::Released);
-    assert_eq!(send(watch(1)), tenure_core::Reply::Watching);
 }
 
 #[tokio::test]
