@@ -131,9 +131,10 @@ fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
 
 /// Measures many clients on unrelated locks, beside others that wait or have waited.
 fn fleet(printed: &mut String) -> Result<()> {
-    printed.push_str("| | clients | waiters | pairs/s | of the bare lock | least to most ");
+    printed.push_str("| | clients | waiters | pairs/s | of the rate without waiters ");
+    printed.push_str("| of the bare lock | least to most ");
     printed.push_str("| server's CPU per pair | with the bare lock |\n");
-    printed.push_str("|---|---|---|---|---|---|---|---|\n");
+    printed.push_str("|---|---|---|---|---|---|---|---|---|\n");
     fleet_rows("rates", printed)?;
 
     printed.push_str("\n| | idle clients | server's CPU per pair, without them | beside them ");

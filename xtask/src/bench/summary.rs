@@ -128,11 +128,18 @@ const CONTENDED: &[Headline] = &[
 
 const FLEET: &[Headline] = &[
     Headline {
-        title: "32 clients on Redis, beside 32 that wait for other locks",
+        title: "32 Rust clients on Redis, beside 32 that wait for other locks",
         benchmark: "fleet",
         row: "Redis | 32 | 32",
-        column: "of the bare lock",
-        unit: "times the rate of a plain `SET NX` lock",
+        column: "of the rate without waiters",
+        unit: "times their rate without waiters",
+    },
+    Headline {
+        title: "The same in Node",
+        benchmark: "javascript-fleet",
+        row: "32",
+        column: "of the rate without waiters",
+        unit: "times their rate without waiters",
     },
     Headline {
         title: "32 clients on PostgreSQL, beside 32 that wait for other locks",

@@ -29,6 +29,7 @@ const RATE_ROUNDS: usize = 7;
 const IDLE_ROUNDS: usize = 5;
 
 const CLIENT_COUNTS: [usize; 3] = [1, 8, 32];
+/// The first is the baseline of the others.
 const WAITER_COUNTS: [usize; 2] = [0, 32];
 const IDLE_CLIENTS: usize = 80;
 
@@ -74,11 +75,15 @@ async fn main() -> Result<()> {
 async fn compare_rates(server: &Server<'_>) -> Result<()> {
     client::init(server.url).await?;
 
+    let mut rates_without_waiters = [None; CLIENT_COUNTS.len()];
     for waiter_count in WAITER_COUNTS {
         let waiters = Waiters::start(server.url, waiter_count).await?;
         let mut rows = Vec::new();
-        for client_count in CLIENT_COUNTS {
-            let cells = rate_cells(&alternate(server, client_count).await?);
+        for (client_count, alone) in CLIENT_COUNTS.into_iter().zip(&mut rates_without_waiters) {
+            let rounds = alternate(server, client_count).await?;
+            let [_, rate, _] = spread(rounds.map(|round| round.measured.pairs_per_second));
+            let kept = rate / *alone.get_or_insert(rate);
+            let cells = format!("{rate:.0} | {kept:.2} | {}", comparison_cells(&rounds));
             rows.push(format!("| {} | {client_count} | {waiter_count} | {cells} |", server.title));
         }
 
@@ -110,14 +115,14 @@ async fn alternate(server: &Server<'_>, count: usize) -> Result<[Comparison; RAT
     Ok(rounds)
 }
 
-fn rate_cells(rounds: &[Comparison; RATE_ROUNDS]) -> String {
-    let [_, rate, _] = spread(rounds.map(|round| round.measured.pairs_per_second));
+/// Compares Tenure with the bare lock.
+fn comparison_cells(rounds: &[Comparison; RATE_ROUNDS]) -> String {
     let [least, median, most] = spread(
         rounds.map(|round| round.measured.pairs_per_second / round.baseline.pairs_per_second),
     );
     let [_, cpu, _] = spread(rounds.map(|round| round.measured.server_micros));
     let [_, bare_cpu, _] = spread(rounds.map(|round| round.baseline.server_micros));
-    format!("{rate:.0} | {median:.2} | {least:.2} to {most:.2} | {cpu:.0} µs | {bare_cpu:.0} µs")
+    format!("{median:.2} | {least:.2} to {most:.2} | {cpu:.0} µs | {bare_cpu:.0} µs")
 }
 
 /// Prints the row of the server's CPU time for one client's pair, without and with idle clients.
