@@ -127,23 +127,18 @@ type Redis = Exchange<Vec<String>, RedisAnswer>;
 
 #[cfg(feature = "redis")]
 dialect! {
-    /// Runs a lock request. For `watch`, the first command names the channel to subscribe to.
+    /// Runs a lock request.
     fn redis_lock(
         question: RedisLock,
         exchange: Exchange<Vec<String>, RedisAnswer>,
     ) -> Result<Reply, Stop> {
         let RedisLock { keyspace, name, request, seniority } = question;
         let layout = keyspace.layout();
-        let Some(client) = keyspace.client.map(|id| Client::from_bytes(id.to_be_bytes())) else {
+        let Some(client) = keyspace.queue_client() else {
             return Ok(run_in_turn(&keyspace, &name, request, seniority, exchange)?.0);
         };
 
         // The client has an ID, so its locks use the fair queue.
-        if let Request::Watch { .. } = request {
-            let channel = keyspace.prefix + &text(client.channel().as_bytes());
-            exchange.send(|| vec!["SUBSCRIBE".into(), channel])?;
-            return Ok(Reply::Watching);
-        }
         let key = related_key(queue::key_prefix, &name);
         run(&keyspace, queue::start(layout, name.as_bytes(), &key, client, request), exchange)
     }
@@ -380,6 +375,25 @@ pub fn redis_name_fault(name: &str) -> JsValue {
     dialect::is_reserved(name.as_bytes()).then(|| DialectError::ReservedName.to_string()).to_js()
 }
 
+/// Returns the channel that announces the release of the lock with this `key`. In fair queues, that
+/// is the store's own for every key.
+#[cfg(feature = "redis")]
+#[wasm_bindgen]
+pub fn redis_channel(keyspace: &JsValue, key: &str) -> Result<JsValue, JsValue> {
+    let keyspace = RedisKeyspace::from_js(keyspace)?;
+    if let Some(client) = keyspace.queue_client() {
+        return Ok((keyspace.prefix + &text(client.channel().as_bytes())).to_js());
+    }
+
+    let namespace = keyspace.namespace();
+    let name = namespace.lock_name(key.as_bytes()).unwrap_or_default();
+    let mut channel = String::new();
+    for part in namespace.channel_of(name) {
+        channel.push_str(&text(part));
+    }
+    Ok(channel.to_js())
+}
+
 /// Returns the ID of the quorum that an array of nodes forms.
 #[cfg(feature = "redlock")]
 #[wasm_bindgen]
@@ -460,6 +474,11 @@ impl RedisKeyspace {
         let namespace = certain(Namespace::new(self.prefix.as_bytes()).ok());
         let namespace = namespace.with_clock_tokens(self.clock);
         if self.quorum { namespace.for_quorum() } else { namespace }
+    }
+
+    #[cfg(feature = "redis")]
+    fn queue_client(&self) -> Option<Client> {
+        self.client.map(|id| Client::from_bytes(id.to_be_bytes()))
     }
 }
 

@@ -113,7 +113,7 @@ describe("Redis", { concurrency: 4 }, () => {
       const target = open(t, url);
       const lease = await new LockManager(redis(target, quiet)).acquire("a");
       const next = take(redis(target, quiet));
-      const subscribed = () => until(async () => (await cli("pubsub", "numsub", "__tenure:1:free")).endsWith("1"));
+      const subscribed = () => until(async () => (await cli("pubsub", "numsub", "__tenure:1:free:a")).endsWith("1"));
       await subscribed();
       await cli("client", "kill", "type", "pubsub");
       await cli("client", "kill", "type", "normal");

@@ -6,14 +6,26 @@ import { type Warn, unlessAborted } from "./self-check.js";
 /** Receives the messages of one subscription. */
 export interface Listener {
   message(payload: string): void;
+  /** Reports that the messages with these payloads arrive from now on. */
+  subscribed(payloads: Iterable<string>): void;
   /** Reports that the subscription was lost. */
   ended(): void;
+  /** Ends the subscription because of `error`. */
+  failed(error: unknown): void;
   /** Aborts when the subscription must be closed, also after a failure. */
   signal: AbortSignal;
 }
 
-/** Opens a subscription that does not keep the process alive. */
-export type Subscribe = (listener: Listener) => Promise<void>;
+/** The payloads that a subscription receives, if it receives only those that it has asked for. */
+export interface Payloads {
+  add(payload: string): void;
+  delete(payload: string): void;
+  /** Returns whether the server has confirmed that it sends this payload. */
+  isSubscribed(payload: string): boolean;
+}
+
+/** Opens a subscription that does not keep the process alive. It receives every payload, unless it returns `Payloads`. */
+export type Subscribe = (listener: Listener) => Promise<Payloads | void>;
 
 /** How long a subscription stays open without waiters, in ms. */
 const IDLE = 2_000;
@@ -42,6 +54,8 @@ export class Waiters {
   #endOpened: (() => void) | undefined;
   /** Aborts when the latest subscription that was opened ends. */
   #opened: AbortSignal | undefined;
+  /** Those of the latest subscription that was opened. */
+  #payloads: Payloads | void = undefined;
   #arrivals = 0;
   #nextAttempt = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
@@ -63,12 +77,17 @@ export class Waiters {
   add(payload: string, hint: () => void, shared = false): () => void {
     const waiter = { hint, woken: false, shared, arrival: this.#arrivals++, reserves: false };
     const waiting = this.#byPayload.get(payload) ?? new Set();
+    if (waiting.size === 0) this.#payloads?.add(payload);
     this.#byPayload.set(payload, waiting.add(waiter));
     return () => {
       if (!waiting.delete(waiter)) return;
-      if (waiting.size === 0) this.#byPayload.delete(payload);
-      // It may be leaving without having used its wake-up.
-      else if (waiter.woken) queueMicrotask(() => this.#wake(payload));
+      if (waiting.size === 0) {
+        this.#byPayload.delete(payload);
+        this.#payloads?.delete(payload);
+      } else if (waiter.woken) {
+        // It may be leaving without having used its wake-up.
+        queueMicrotask(() => this.#wake(payload));
+      }
       if (this.#byPayload.size === 0) this.#closeWhenIdle();
     };
   }
@@ -79,6 +98,7 @@ export class Waiters {
    */
   allowReserving(payload: string, hint: () => void): boolean {
     if (!this.#opened || this.#opened.aborted) return false;
+    if (this.#payloads && !this.#payloads.isSubscribed(payload)) return false;
 
     let oldest: Waiter | undefined;
     for (const waiter of this.#byPayload.get(payload) ?? []) {
@@ -100,22 +120,32 @@ export class Waiters {
       if (this.#subscription === subscription) this.#subscription = undefined;
       subscription.abort();
     };
-    const opening = this.#subscribe({ message: (payload) => this.#wake(payload), ended, signal });
-    const timeout = AbortSignal.timeout(this.#connectTimeout);
-    unlessAborted(timeout, () => timeout.reason, opening).then(
-      () => {
-        this.#endOpened = ended;
-        this.#opened = signal;
+    const failed = (error: unknown) => {
+      ended();
+      if (!isPermanent(error)) return;
+      this.#nextAttempt = Math.max(this.#nextAttempt, clock.now() / 1_000) + RETRY_REFUSED;
+      this.#warn(`wake-ups are not available, so waiters poll: ${error.message}`);
+    };
+    const opened = (payloads: Payloads | void) => {
+      this.#endOpened = ended;
+      this.#opened = signal;
+      this.#payloads = payloads;
+      for (const payload of Array.from(this.#byPayload.keys())) {
+        if (payloads) payloads.add(payload);
         // A release before this moment was missed.
-        [...this.#byPayload.keys()].forEach((payload) => this.#wake(payload));
-      },
-      (error: unknown) => {
-        ended();
-        if (!isPermanent(error)) return;
-        this.#nextAttempt += RETRY_REFUSED;
-        this.#warn(`wake-ups are not available, so waiters poll: ${error.message}`);
-      },
-    );
+        else this.#wake(payload);
+      }
+    };
+
+    const opening = this.#subscribe({
+      message: (payload) => this.#wake(payload),
+      subscribed: (payloads) => this.#wakeOnce(payloads),
+      ended,
+      failed,
+      signal,
+    });
+    const timeout = AbortSignal.timeout(this.#connectTimeout);
+    unlessAborted(timeout, () => timeout.reason, opening).then(opened, failed);
   }
 
   /** Makes the next poll subscribe again. Call it after a timeout: whatever silenced one connection may have hit both. */
@@ -130,21 +160,28 @@ export class Waiters {
     this.#subscription?.abort();
   }
 
+  /** A waiter for a permit has many payloads, and must ask only once for them all. */
+  #wakeOnce(payloads: Iterable<string>): void {
+    const hints = new Set<() => void>();
+    for (const payload of payloads) this.#wake(payload, ({ hint }) => hints.add(hint));
+    for (const hint of hints) hint();
+  }
+
   /** Wakes every reader, a writer that has reserved the lock, and one writer in turn: only one of those can get it. */
-  #wake(payload: string): void {
+  #wake(payload: string, wake = (waiter: Waiter) => waiter.hint()): void {
     const waiting = this.#byPayload.get(payload);
     if (!waiting) return;
     const all = [...waiting];
     const writer = all.find(({ shared }) => !shared);
     const reserver = all.find(({ reserves }) => reserves);
-    if (reserver && reserver !== writer) reserver.hint();
+    if (reserver && reserver !== writer) wake(reserver);
     if (writer) {
       waiting.delete(writer);
       waiting.add(writer);
       writer.woken = true;
-      writer.hint();
+      wake(writer);
     }
-    for (const waiter of all) if (waiter.shared) waiter.hint();
+    for (const waiter of all) if (waiter.shared) wake(waiter);
   }
 
   #closeWhenIdle(): void {

@@ -9,7 +9,7 @@ import { quiet, until } from "../behaviour/helpers.mjs";
 
 const url = process.argv.at(-1);
 const [io, node] = [new Redis(url), await createClient({ url }).connect()];
-const subscribers = async () => Number((await io.pubsub("numsub", "__tenure:1:free"))[1]);
+const subscribers = async () => Number((await io.pubsub("numsub", "__tenure:1:free:a"))[1]);
 const watch = { kind: "watch", nonce: 1n };
 for (const target of [url, io, node]) {
   const store = redis(target, quiet);

@@ -14,6 +14,7 @@ import {
   type Command,
   type Connection,
   type Location,
+  type Subscriber,
   type Timeout,
   type Transport,
   reconnectedError,
@@ -49,7 +50,7 @@ export interface ClientAdapter {
   send: Send;
   /** The nodes of a cluster. */
   nodes?: (() => Send[]) | undefined;
-  subscribe(channel: string, listener: Listener): Promise<unknown>;
+  listen(listener: Listener): Promise<Subscriber>;
 }
 
 type ClientConnection = Connection & { isGarbled: boolean };
@@ -69,6 +70,7 @@ export class ClientTransport implements Transport {
   readonly pooledQuery: ClientAdapter["pooledQuery"];
   readonly hasFixedServer: boolean;
   readonly renewers = new Set<Renewer>();
+  readonly listeners = new Set<Listener>();
   readonly timeoutWarning: string | undefined;
   readonly connectTimeout = CONNECT_TIMEOUT;
   readonly location: () => Location;
@@ -92,8 +94,7 @@ export class ClientTransport implements Transport {
       `a request to Redis timed out, and your client keeps a connection that has gone silent: create it with ${adapter.missingOptions}`;
     this.location = adapter.location;
     this.secrets = typeof adapter.password === "string" ? [adapter.password] : [];
-    // After these the server may be another one, and is checked again.
-    for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => (this.#connection = undefined));
+    for (const event of ["ready", "topology-change"]) adapter.client.on(event, () => this.#forgetServer());
     adapter.client.on("ready", () => (this.#garbledKey = undefined));
     for (const event of INTERRUPTIONS) adapter.client.on(event, () => this.#interruptions++);
 
@@ -122,8 +123,21 @@ export class ClientTransport implements Transport {
     return unlessAborted(timeout.signal, () => timedOut(SERVER, false), this.#connecting);
   }
 
-  subscribe(channel: string, listener: Listener): Promise<Answer> {
-    return this.#adapter.subscribe(channel, listener).then(toAnswer, (error) => this.#errorReply(error, false));
+  async listen(listener: Listener): Promise<Subscriber<Answer>> {
+    const refused = (error: unknown) => this.#errorReply(error, false);
+    try {
+      const send = await this.#adapter.listen(listener);
+      return (verb, channel) => send(verb, channel).then(toAnswer, refused);
+    } catch (error) {
+      const refusal = refused(error);
+      return async () => refusal;
+    }
+  }
+
+  /** The server may be another one now. It is checked again, and waiters subscribe there. */
+  #forgetServer(): void {
+    this.#connection = undefined;
+    for (const listener of this.listeners) listener.ended();
   }
 
   #current(): Connection {

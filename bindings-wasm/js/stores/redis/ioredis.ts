@@ -4,6 +4,7 @@ import { KEEPALIVE } from "../timeouts.js";
 import type { Listener } from "../waiters.js";
 import { type Query, queryOf } from "./choices.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
+import type { Subscriber } from "./transport.js";
 
 export interface Ioredis extends Emitter {
   status: string;
@@ -28,6 +29,7 @@ export interface Ioredis extends Emitter {
   disconnect(): void;
   duplicate(options: object): Ioredis;
   subscribe(channel: string): Promise<unknown>;
+  unsubscribe(channel: string): Promise<unknown>;
   /** Only a cluster has it. */
   nodes?(role: "all" | "master"): Ioredis[];
 }
@@ -61,7 +63,7 @@ export function ioredis(client: Ioredis): ClientAdapter {
     state: () => (client.status === "ready" ? "ready" : client.status === "end" ? "closed" : "connecting"),
     send: sender(client, keyPrefix),
     nodes: client.nodes && (() => client.nodes!("all").map((node) => sender(node, ""))),
-    subscribe: (channel, listener) => subscribe(client, channel, listener),
+    listen: (listener) => listen(client, listener),
   };
 }
 
@@ -83,7 +85,7 @@ function sender(client: Ioredis, keyPrefix: string): Send {
   };
 }
 
-async function subscribe(client: Ioredis, channel: string, { message, ended, signal }: Listener): Promise<unknown> {
+async function listen(client: Ioredis, { message, ended, signal }: Listener): Promise<Subscriber> {
   // In a cluster, every node receives every message.
   const primaries = client.nodes?.("master") ?? [client];
   const subscriber = primaries[Math.floor(Math.random() * primaries.length)]!.duplicate({
@@ -101,5 +103,5 @@ async function subscribe(client: Ioredis, channel: string, { message, ended, sig
   subscriber.on("message", (_channel: string, payload: string) => message(payload));
   signal.addEventListener("abort", () => subscriber.status !== "end" && subscriber.disconnect());
   await subscriber.connect();
-  return subscriber.subscribe(channel);
+  return (verb, channel) => subscriber[verb](channel);
 }

@@ -3,6 +3,7 @@ import { type Server, addressOf } from "../server-address.js";
 import type { Listener } from "../waiters.js";
 import { queryOf } from "./choices.js";
 import type { ClientAdapter, Emitter, Send } from "./client.js";
+import type { Subscriber } from "./transport.js";
 
 export interface NodeRedis extends Emitter {
   isOpen: boolean;
@@ -65,22 +66,42 @@ export function nodeRedis(client: NodeRedis): ClientAdapter {
     state: () => (client.isOpen ? (client.isReady === false ? "connecting" : "ready") : "closed"),
     send,
     nodes: client.nodeClient && (() => [...client.masters!, ...client.replicas!].map(toNode)),
-    subscribe: (channel, listener) => subscribe(client, channel, listener),
+    listen: client.getMasterNode ? throughSentinel(client) : (listener) => listen(client, listener),
   };
 }
 
-async function subscribe(client: NodeRedis, channel: string, { message, ended, signal }: Listener): Promise<unknown> {
-  const close = (action: () => unknown) => {
-    // The client throws if it is already closed.
-    const attempt = async () => action();
-    signal.addEventListener("abort", () => attempt().catch(() => {}));
+/** A Sentinel client has a connection for subscriptions, which all its stores share, and which closes with it. */
+function throughSentinel(client: NodeRedis): ClientAdapter["listen"] {
+  const inTurn = takingTurns();
+  /** Tenure cannot close that connection, so it adds no subscription once the server has refused to end one. */
+  let refusal: Error | undefined;
+
+  return async ({ message, signal }) => {
+    const channels = new Set<string>();
+    const subscribe = async (channel: string) => {
+      if (refusal) throw refusal;
+      channels.add(channel);
+      await inTurn(channel, () => client.subscribe(channel, message));
+    };
+    const unsubscribe = async (channel: string) => {
+      channels.delete(channel);
+      try {
+        // After the client has closed, unsubscribing would open that connection again.
+        await inTurn(channel, () => client.isOpen && client.unsubscribe(channel, message));
+      } catch (error) {
+        if (/^(NOPERM|ERR unknown)/.test((error as Error).message)) refusal = error as Error;
+        throw error;
+      }
+    };
+
+    signal.addEventListener("abort", () => {
+      for (const channel of channels) unsubscribe(channel).catch(() => {});
+    });
+    return (verb, channel) => (verb === "subscribe" ? subscribe(channel) : unsubscribe(channel));
   };
-  if (client.getMasterNode) {
-    // It has a connection for subscriptions, which follows failovers and closes with it.
-    // After it has closed, unsubscribing would open that connection again.
-    close(() => client.isOpen && client.unsubscribe(channel, message));
-    return client.subscribe(channel, message);
-  }
+}
+
+async function listen(client: NodeRedis, { message, ended, signal }: Listener): Promise<Subscriber> {
   const duplicate = (source: NodeRedis) =>
     // Reconnecting would keep the process alive. A new subscriber replaces a lost one.
     source.duplicate({
@@ -96,7 +117,26 @@ async function subscribe(client: NodeRedis, channel: string, { message, ended, s
   signal.throwIfAborted();
   subscriber.on("error", ended);
   subscriber.unref();
-  close(() => (subscriber.destroy ? subscriber.destroy() : subscriber.disconnect()));
+  // The client throws if it is already closed.
+  const close = async () => (subscriber.destroy ? subscriber.destroy() : subscriber.disconnect());
+  signal.addEventListener("abort", () => close().catch(() => {}));
   await subscriber.connect();
-  return subscriber.subscribe(channel, message);
+
+  const inTurn = takingTurns();
+  return (verb, channel) => inTurn(channel, () => subscriber[verb](channel, message));
+}
+
+/**
+ * Returns a function that runs one channel's commands one after another. Older clients send no `SUBSCRIBE` while that
+ * channel's `UNSUBSCRIBE` is unanswered, and report success.
+ */
+function takingTurns(): (channel: string, send: () => unknown) => Promise<unknown> {
+  const latest = new Map<string, Promise<unknown>>();
+  return (channel, send) => {
+    const sent = Promise.resolve(latest.get(channel)).then(send, send);
+    latest.set(channel, sent);
+    return sent.finally(() => {
+      if (latest.get(channel) === sent) latest.delete(channel);
+    });
+  };
 }

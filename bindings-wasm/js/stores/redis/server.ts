@@ -6,6 +6,7 @@ import { isInstance } from "../../base/realms.js";
 import type { Leaders, Renewer } from "../../base/store.js";
 import type { Micros, Request } from "../../base/vocabulary.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
+import { wasm } from "../../wasm/module.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, naming, networkError, permanent, withServerError } from "../failures.js";
 import { isReleaseInPage } from "../keepalive.js";
@@ -14,6 +15,7 @@ import { SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { SendWindow } from "../send-window.js";
 import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
+import { Channels } from "./channels.js";
 import type { Choices } from "./choices.js";
 import { garbledError } from "./garbled.js";
 import { LastCommands, usualReply } from "./last-commands.js";
@@ -26,6 +28,7 @@ import {
   type Location,
   type Timeout,
   type Transport,
+  type Verb,
   reconnectedError,
 } from "./transport.js";
 
@@ -127,7 +130,7 @@ export class RedisServer {
     this.#sharedCheck = sharedCheck;
     this.#queries = new OptionalQueries(transport.silence);
     this.waiters =
-      transport.subscribe && new Waiters((listener) => this.#subscribe(listener), warn, transport.connectTimeout);
+      transport.listen && new Waiters((listener) => this.#subscribe(listener), warn, transport.connectTimeout);
     transport.open?.();
   }
 
@@ -319,15 +322,27 @@ export class RedisServer {
     return { keyspace: this.keyspace, ...question } as Dialects[Name]["question"];
   }
 
-  async #subscribe(listener: Listener): Promise<void> {
-    const watch = { name: "", request: { kind: "watch", nonce: 0n } } as const;
-    const channel = this.#firstCommand("redis_lock", watch)![1]!;
+  async #subscribe(listener: Listener): Promise<Channels | void> {
+    const isFair = this.keyspace.client !== undefined;
+    const { listeners } = this.#transport;
+    // A queue skips a waiter whose subscription has ended, so that one is kept for as long as it works.
+    if (!isFair) listeners?.add(listener);
+    listener.signal.addEventListener("abort", () => listeners?.delete(listener));
+
     // A queue's notification is the waiter's nonce and its token.
-    const message = (payload: string) => listener.message(this.keyspace.client ? payload.slice(0, 32) : payload);
-    const answer = await this.#transport.subscribe!(channel, { ...listener, message });
-    if (answer.error === undefined) return;
-    const failure = { kind: "refused", permanent: /^(NOPERM|ERR unknown)/.test(answer.error) } as const;
-    throw this.#explained(new StoreError(failure, "SUBSCRIBE was refused"), answer);
+    const message = (payload: string) => listener.message(isFair ? payload.slice(0, 32) : payload);
+    const subscriber = await this.#transport.listen!({ ...listener, message });
+    listener.signal.throwIfAborted();
+
+    const channelOf = (key: string): string => wasm().redis_channel(this.keyspace, key);
+    const send = async (verb: Verb, channel: string) => {
+      const answer = await subscriber(verb, channel);
+      if (answer.error === undefined) return;
+      const failure = { kind: "refused", permanent: /^(NOPERM|ERR unknown)/.test(answer.error) } as const;
+      throw this.#explained(new StoreError(failure, `${verb.toUpperCase()} was refused`), answer);
+    };
+    if (isFair) return send("subscribe", channelOf(""));
+    return new Channels({ channelOf, send, timeout: this.connectTimeout }, listener);
   }
 
   async #ensure(connection: Connection, name: string, timeout: Timeout): Promise<void> {

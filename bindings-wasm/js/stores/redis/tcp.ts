@@ -6,7 +6,7 @@ import { unlessAborted } from "../self-check.js";
 import type { Listener } from "../waiters.js";
 import { type Endpoint, type RedisAddress, withHost } from "./address.js";
 import { RedisSocket } from "./socket.js";
-import type { Answer, Connection, Location, Timeout, Transport } from "./transport.js";
+import type { Answer, Connection, Location, Subscriber, Timeout, Transport } from "./transport.js";
 
 interface Node {
   endpoint: Endpoint;
@@ -55,10 +55,11 @@ export class TcpTransport implements Transport {
   }
 
   /** In a cluster, every node receives every message. */
-  async subscribe(channel: string, listener: Listener): Promise<Answer> {
+  async listen(listener: Listener): Promise<Subscriber<Answer>> {
     const socket = new RedisSocket(this.#nodes[0]!.endpoint, listener);
     listener.signal.addEventListener("abort", () => socket.destroy());
-    return (await socket.opened).send(["SUBSCRIBE", channel]);
+    await socket.opened;
+    return (verb, channel) => socket.send([verb.toUpperCase(), channel]);
   }
 
   close(): void {

@@ -45,6 +45,11 @@ export interface Connection {
   rejected?(): void;
 }
 
+export type Verb = "subscribe" | "unsubscribe";
+
+/** Sends a command on a connection for subscriptions, after the earlier ones for its channel, and returns the reply. */
+export type Subscriber<Reply = unknown> = (verb: Verb, channel: string) => Promise<Reply>;
+
 /** Where a client's keys are, as far as it knows. */
 export interface Location {
   database?: unknown;
@@ -62,6 +67,8 @@ export interface Transport {
   readonly hasFixedServer?: boolean;
   /** The holders that it tells of each connection that has ended. */
   readonly renewers?: Set<Renewer>;
+  /** The subscriptions that it ends when its server may have changed. */
+  readonly listeners?: Set<Listener>;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
   readonly silence?: number;
   /** In ms. */
@@ -72,8 +79,8 @@ export interface Transport {
   connect(name: string, timeout: Timeout): Connection | Promise<Connection>;
   /** Follows a cluster's `MOVED` error for `name`. Without it, the client is expected to do that. */
   moved?(name: string, error: string): void;
-  /** Subscribes to a channel, and returns the server's reply. */
-  subscribe?(channel: string, listener: Listener): Promise<Answer>;
+  /** Opens a connection for subscriptions. */
+  listen?(listener: Listener): Promise<Subscriber<Answer>>;
   /** Called for each store that uses it. That store calls `close` at most once. */
   open?(): void;
   /** Closes the connections that it opened itself, unless another store uses them. */
