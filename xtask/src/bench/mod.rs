@@ -42,6 +42,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     }),
     ("fleet", &["redis", "postgres"], fleet),
     ("javascript", &["redis"], |figures| in_node("bench.mjs", figures)),
+    ("javascript-fleet", &["redis"], |figures| in_node("bench-fleet.mjs", figures)),
     ("javascript-start", &["redis"], |figures| in_node("bench-start.mjs", figures)),
     ("fenced", &["postgres"], fenced),
     ("downloads", &[], downloads),
