@@ -188,13 +188,15 @@ describe("wake-ups on Redis", { concurrency: 4 }, () => {
     });
   }
 
-  test("node-redis 4 subscribes again during an UNSUBSCRIBE", limit, async (t) => {
+  test("node-redis, Sentinel: a store that leaves at once does not end another's subscription", limit, async (t) => {
     const server = await startRedis();
-    const client = await directClients["node-redis 4"](t, server.url);
-    const send = await nodeRedis(client).listen({ message() {}, ended() {}, signal: t.signal });
-    await send("subscribe", channelOf("a"));
-    await Promise.all([send("unsubscribe", channelOf("a")), send("subscribe", channelOf("a"))]);
-    assert.deepEqual(await channelsOn(server), [channelOf("a")]);
+    const adapter = nodeRedis(await everyClient["node-redis, Sentinel"](t, server));
+    const leaving = await adapter.listen({ message() {}, signal: t.signal });
+    const staying = await adapter.listen({ message() {}, signal: t.signal });
+
+    const channel = channelOf("a");
+    await Promise.all([leaving("subscribe", channel), staying("subscribe", channel), leaving("unsubscribe", channel)]);
+    assert.deepEqual(await channelsOn(server), [channel]);
   });
 
   for (const prefix of ["", "shop:"]) {

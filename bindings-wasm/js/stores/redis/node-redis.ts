@@ -127,8 +127,8 @@ async function listen(client: NodeRedis, { message, ended, signal }: Listener): 
 }
 
 /**
- * Returns a function that runs one channel's commands one after another. Older clients send no `SUBSCRIBE` while that
- * channel's `UNSUBSCRIBE` is unanswered, and report success.
+ * Returns a function that runs one channel's commands one after another. The client counts a listener only once its
+ * `SUBSCRIBE` is answered, so an `UNSUBSCRIBE` before that would end the subscription of another listener too.
  */
 function takingTurns(): (channel: string, send: () => unknown) => Promise<unknown> {
   const latest = new Map<string, Promise<unknown>>();
