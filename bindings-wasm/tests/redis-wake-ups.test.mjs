@@ -1,5 +1,6 @@
 // Each lock has its own channel on Redis. Unless a test says otherwise its waiters never poll, so a missed wake-up hangs.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 
@@ -286,7 +287,8 @@ describe("wake-ups on Redis", { concurrency: 4 }, () => {
 
       const store = redis(await open(t, sentinel), quiet);
       const locks = managerOf(t, store);
-      const poll = () => locks.request("poll", () => {});
+      // The failover may lose a release, so no name is used twice.
+      const poll = () => locks.request(randomUUID(), () => {});
       const watcher = await watch(t, store, "a");
       await until(() => watcher.hints > 0);
       // The client must hear the Sentinel announce the failover.
