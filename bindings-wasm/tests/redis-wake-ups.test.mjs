@@ -194,6 +194,8 @@ describe("wake-ups on Redis", { concurrency: 4 }, () => {
     const adapter = nodeRedis(await everyClient["node-redis, Sentinel"](t, server));
     const leaving = await adapter.listen({ message() {}, signal: t.signal });
     const staying = await adapter.listen({ message() {}, signal: t.signal });
+    // While it connects, the client would reorder the commands.
+    await staying("subscribe", "connected");
 
     const channel = channelOf("a");
     await Promise.all([leaving("subscribe", channel), staying("subscribe", channel), leaving("unsubscribe", channel)]);
