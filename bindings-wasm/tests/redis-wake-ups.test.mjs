@@ -241,6 +241,37 @@ describe("wake-ups on Redis", { concurrency: 4 }, () => {
     });
   }
 
+  test("node-redis, Sentinel: a refused SUBSCRIBE does not prevent a later one", limit, async (t) => {
+    const server = await startRedis();
+    const adapter = nodeRedis(await everyClient["node-redis, Sentinel"](t, server));
+    const controller = new AbortController();
+    const refused = await adapter.listen({ message() {}, signal: controller.signal });
+    await refused("subscribe", "connected");
+    await refused("unsubscribe", "connected");
+    await server.cli("acl", "setuser", "default", "-subscribe", "-unsubscribe");
+    await assert.rejects(refused("subscribe", channelOf("a")), /NOPERM/);
+    controller.abort();
+
+    const later = await adapter.listen({ message() {}, signal: t.signal });
+    // This is answered after any command that the abort has sent for the channel.
+    await assert.rejects(later("subscribe", channelOf("a")), /NOPERM/);
+    await server.cli("acl", "setuser", "default", "+subscribe");
+    await later("subscribe", channelOf("a"));
+    assert.deepEqual(await channelsOn(server), [channelOf("a")]);
+  });
+
+  test("a waiter is still woken after the application's connection was replaced", limit, async (t) => {
+    const server = await startRedis();
+    const client = ioClient(t, new Redis(server.url));
+    const watcher = await watch(t, redis(client, quiet), "a");
+    await until(() => watcher.hints === 1);
+
+    await server.cli("client", "kill", "id", String(await client.client("id")));
+    await until(() => watcher.hints === 2);
+    await managerOf(t, redis(server.url, quiet)).request("a", () => {});
+    await until(() => watcher.hints === 3);
+  });
+
   test("a waiter is woken over TLS", limit, async (t) => {
     const { paths, pem } = await certificates();
     const port = await freePort();

@@ -10,6 +10,8 @@ export interface Listener {
   subscribed(payloads: Iterable<string>): void;
   /** Reports that the subscription was lost. */
   ended(): void;
+  /** Replaces the subscription at once, because the server may be another one. */
+  moved(): void;
   /** Ends the subscription because of `error`. */
   failed(error: unknown): void;
   /** Aborts when the subscription must be closed, also after a failure. */
@@ -73,7 +75,7 @@ export class Waiters {
     this.listen();
   }
 
-  /** Adds a waiter without subscribing, and returns a function that removes it. */
+  /** Adds a waiter without opening a subscription, and returns a function that removes it. */
   add(payload: string, hint: () => void, shared = false): () => void {
     const waiter = { hint, woken: false, shared, arrival: this.#arrivals++, reserves: false };
     const waiting = this.#byPayload.get(payload) ?? new Set();
@@ -120,6 +122,11 @@ export class Waiters {
       if (this.#subscription === subscription) this.#subscription = undefined;
       subscription.abort();
     };
+    const moved = () => {
+      ended();
+      this.#nextAttempt = 0;
+      this.listen();
+    };
     const failed = (error: unknown) => {
       ended();
       if (!isPermanent(error)) return;
@@ -141,6 +148,7 @@ export class Waiters {
       message: (payload) => this.#wake(payload),
       subscribed: (payloads) => this.#wakeOnce(payloads),
       ended,
+      moved,
       failed,
       signal,
     });

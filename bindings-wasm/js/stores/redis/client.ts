@@ -137,7 +137,8 @@ export class ClientTransport implements Transport {
   /** The server may be another one now. It is checked again, and waiters subscribe there. */
   #forgetServer(): void {
     this.#connection = undefined;
-    for (const listener of this.listeners) listener.ended();
+    // Each is replaced by a new one, so this needs a copy.
+    for (const listener of Array.from(this.listeners)) listener.moved();
   }
 
   #current(): Connection {

@@ -81,7 +81,12 @@ function throughSentinel(client: NodeRedis): ClientAdapter["listen"] {
     const subscribe = async (channel: string) => {
       if (refusal) throw refusal;
       channels.add(channel);
-      await inTurn(channel, () => client.subscribe(channel, message));
+      try {
+        await inTurn(channel, () => client.subscribe(channel, message));
+      } catch (error) {
+        channels.delete(channel);
+        throw error;
+      }
     };
     const unsubscribe = async (channel: string) => {
       channels.delete(channel);

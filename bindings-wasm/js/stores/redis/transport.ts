@@ -67,7 +67,7 @@ export interface Transport {
   readonly hasFixedServer?: boolean;
   /** The holders that it tells of each connection that has ended. */
   readonly renewers?: Set<Renewer>;
-  /** The subscriptions that it ends when its server may have changed. */
+  /** The subscriptions that it moves when its server may have changed. */
   readonly listeners?: Set<Listener>;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
   readonly silence?: number;
