@@ -51,7 +51,7 @@ const MAX_ENDING: Duration = Duration::from_secs(1);
 /// How often unused subscriptions are looked for. With their linger, they end within 2 s.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How many subscriptions a connection may gather if the server refuses to end them.
+/// How many unused subscriptions a connection may gather if the server refuses to end them.
 const MAX_KEPT: usize = 1_024;
 
 /// The subscriptions beside one [`Session`]. It connects when somebody waits, and ends when it is
@@ -271,13 +271,13 @@ impl Shared {
         let removing = async { Ok::<_, StoreError>(join_all(channels.iter().map(remove)).await) };
         let replies = timeouts::reply(self.session.address(), removing).await?;
 
+        let is_refused = replies.iter().any(Result::is_err);
+        let must_stay_open = is_refused && self.must_stay_open();
         let mut kept = Vec::new();
         for (channel, reply) in channels.into_iter().zip(replies) {
             match reply {
                 Ok(()) => self.state.send_modify(|state| state.ended(&channel)),
-                Err(cause) if reply_of(&cause).is_some() && self.must_stay_open() => {
-                    kept.push(channel);
-                }
+                Err(cause) if reply_of(&cause).is_some() && must_stay_open => kept.push(channel),
                 Err(cause) => return Err(self.explain(&cause).with_failure(Failure::NotSent)),
             }
         }
@@ -287,7 +287,8 @@ impl Shared {
 
     /// Waiters need the connection, and in a queue they would lose their places without it.
     fn must_stay_open(&self) -> bool {
-        self.wakeups.has_waiters() && self.state.borrow().len() <= MAX_KEPT
+        let awaited = self.wakeups.awaited().len();
+        awaited > 0 && self.state.borrow().len() <= awaited + MAX_KEPT
     }
 
     async fn add_channel(
