@@ -39,9 +39,31 @@ impl Host {
 
     /// Runs the lock's actions, and returns its next event. If it waits instead, this sends its
     /// bytes, reads once from the socket and returns `None`.
-    #[expect(clippy::unwrap_in_result, reason = "a test may panic")]
     fn step(&mut self) -> Option<Event> {
         let mut unsent = Vec::new();
+        let event = self.run_actions(&mut unsent);
+        if event.is_none() {
+            self.exchange(&unsent);
+        }
+        event
+    }
+
+    /// Runs a waiter until it has subscribed and has nothing more to ask. Only a wake-up ends that.
+    fn wait_subscribed(&mut self) {
+        let mut has_subscribed = false;
+        loop {
+            let mut unsent = Vec::new();
+            assert_eq!(self.run_actions(&mut unsent), None);
+            if has_subscribed && unsent.is_empty() {
+                return;
+            }
+            has_subscribed |= String::from_utf8_lossy(&unsent).contains("SUBSCRIBE");
+            self.exchange(&unsent);
+        }
+    }
+
+    /// Returns the lock's next event, or `None` once it waits.
+    fn run_actions(&mut self, unsent: &mut Vec<u8>) -> Option<Event> {
         loop {
             match self.lock.poll(NOW) {
                 Action::Connect { connection, .. } => {
@@ -54,22 +76,23 @@ impl Host {
                 Action::Warning(_) => {}
                 Action::Error(error) => self.errors += &error.to_string(),
                 Action::Event(event) => return Some(event),
-                Action::Wait(_) => break,
+                Action::Wait(_) => return None,
             }
         }
+    }
 
+    fn exchange(&mut self, unsent: &[u8]) {
         let socket = self.socket.as_mut().expect(&self.errors);
         let mut bytes = [0; 8192];
         if !unsent.is_empty() {
             self.round_trips.push(0);
         }
-        socket.write_all(&unsent).unwrap();
+        socket.write_all(unsent).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
         let length = socket.read(&mut bytes).unwrap();
         assert_ne!(length, 0);
         *self.round_trips.last_mut().unwrap() += length;
         self.lock.received(NOW, self.number, &bytes[..length]);
-        None
     }
 
     /// Runs the lock until it closes, and releases it once it is granted. Returns whether it was
@@ -169,10 +192,7 @@ fn a_release_wakes_a_waiter_which_then_unsubscribes_if_it_may() {
         holder.lock.acquire(NOW, [1; 16], Wait::Once).unwrap();
         while holder.step().is_none() {}
         waiter.lock.acquire(NOW, [2; 16], Wait::Forever).unwrap();
-        // The handshake, an attempt, the subscription and another attempt.
-        while waiter.round_trips.len() < 4 {
-            assert_eq!(waiter.step(), None);
-        }
+        waiter.wait_subscribed();
 
         holder.lock.release(NOW);
         holder.finish();
@@ -199,14 +219,8 @@ fn a_reused_lock_is_woken_under_each_name_and_keeps_no_earlier_channel() {
             holder.lock.acquire_named(NOW, name, [round; 16], Wait::Once).unwrap();
             while holder.step().is_none() {}
 
-            // An attempt, the subscription and another attempt. A new socket first has a handshake and
-            // a check for a restart.
             waiter.lock.acquire_named(NOW, name, [round + 100; 16], Wait::Forever).unwrap();
-            let has_new_socket = round == 1 || keeps_last;
-            let round_trips = waiter.round_trips.len() + if has_new_socket { 5 } else { 3 };
-            while waiter.round_trips.len() < round_trips {
-                assert_eq!(waiter.step(), None);
-            }
+            waiter.wait_subscribed();
             until("only this channel has a subscriber", || Ok(channels() == channel)).unwrap();
 
             holder.lock.release(NOW);
