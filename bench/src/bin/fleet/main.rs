@@ -16,7 +16,7 @@ mod strict;
 mod upsert;
 mod waiters;
 
-use std::{env, time::Duration};
+use std::{array, env, time::Duration};
 
 use anyhow::{Result, bail};
 use futures_util::future::try_join_all;
@@ -28,9 +28,9 @@ use crate::{client::Client, round::Sample, spread::spread, waiters::Waiters};
 const RATE_ROUNDS: usize = 7;
 const IDLE_ROUNDS: usize = 5;
 
-const CLIENT_COUNTS: [usize; 3] = [1, 8, 32];
-/// The first is the baseline of the others.
-const WAITER_COUNTS: [usize; 2] = [0, 32];
+const MOST_CLIENTS: usize = 32;
+const CLIENT_COUNTS: [usize; 3] = [1, 8, MOST_CLIENTS];
+const WAITERS: usize = 32;
 const IDLE_CLIENTS: usize = 80;
 
 /// How long the idle clients have been idle when a round begins.
@@ -53,6 +53,9 @@ struct Comparison {
     baseline: Sample,
 }
 
+/// A comparison for each number of clients.
+type Round = [Comparison; CLIENT_COUNTS.len()];
+
 // With one thread here, the bare clients share a thread, as Tenure's clients share Tenure's.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
@@ -71,48 +74,55 @@ async fn main() -> Result<()> {
     }
 }
 
-/// Prints a row for each number of waiters and of clients.
+/// Prints a row for each number of clients, without and beside waiters. Both cases are in each
+/// round, so that a machine that slows down favours neither.
 async fn compare_rates(server: &Server<'_>) -> Result<()> {
     client::init(server.url).await?;
+    let mut tenure = try_join_all((0..MOST_CLIENTS).map(|_| Client::tenure(server.url))).await?;
+    let mut bare = try_join_all((0..MOST_CLIENTS).map(|_| Client::bare(server.url))).await?;
 
-    let mut rates_without_waiters = [None; CLIENT_COUNTS.len()];
-    for waiter_count in WAITER_COUNTS {
-        let waiters = Waiters::start(server.url, waiter_count).await?;
-        let mut rows = Vec::new();
-        for (client_count, alone) in CLIENT_COUNTS.into_iter().zip(&mut rates_without_waiters) {
-            let rounds = alternate(server, client_count).await?;
-            let [_, rate, _] = spread(rounds.map(|round| round.measured.pairs_per_second));
-            let kept = rate / *alone.get_or_insert(rate);
-            let cells = format!("{rate:.0} | {kept:.2} | {}", comparison_cells(&rounds));
-            rows.push(format!("| {} | {client_count} | {waiter_count} | {cells} |", server.title));
-        }
-
-        // This proves that they waited throughout, so the rows are printed only afterwards.
+    let mut alone = [Round::default(); RATE_ROUNDS];
+    let mut beside = [Round::default(); RATE_ROUNDS];
+    for (alone, beside) in alone.iter_mut().zip(&mut beside) {
+        *alone = take_turns(server, &mut tenure, &mut bare).await?;
+        let waiters = Waiters::start(server.url, WAITERS).await?;
+        *beside = take_turns(server, &mut tenure, &mut bare).await?;
+        // This proves that they waited throughout.
         waiters.serve().await?.stop()?;
-        println!("{}", rows.join("\n"));
+    }
+
+    for (waiters, rounds) in [(0, alone), (WAITERS, beside)] {
+        for (index, clients) in CLIENT_COUNTS.into_iter().enumerate() {
+            let rate_of = |round: Round| round[index].measured.pairs_per_second;
+            let [_, rate, _] = spread(rounds.map(rate_of));
+            let kept: [_; RATE_ROUNDS] =
+                array::from_fn(|at| rate_of(rounds[at]) / rate_of(alone[at]));
+            let [_, kept, _] = spread(kept);
+            let cells = comparison_cells(&rounds.map(|round| round[index]));
+            println!(
+                "| {} | {clients} | {waiters} | {rate:.0} | {kept:.2} | {cells} |",
+                server.title
+            );
+        }
     }
     Ok(())
 }
 
-/// Lets `count` of Tenure's clients take turns with as many bare ones.
-async fn alternate(server: &Server<'_>, count: usize) -> Result<[Comparison; RATE_ROUNDS]> {
-    let mut tenure = try_join_all((0..count).map(|_| Client::tenure(server.url))).await?;
-    let mut bare = try_join_all((0..count).map(|_| Client::bare(server.url))).await?;
-    round::warm_up(&mut tenure).await?;
-    round::warm_up(&mut bare).await?;
+/// Lets each number of Tenure's clients take turns with as many bare ones.
+async fn take_turns(
+    server: &Server<'_>,
+    tenure: &mut [Client],
+    bare: &mut [Client],
+) -> Result<Round> {
+    round::warm_up(tenure).await?;
+    round::warm_up(bare).await?;
 
-    let mut rounds = [Comparison::default(); RATE_ROUNDS];
-    for (number, comparison) in rounds.iter_mut().enumerate() {
-        // They alternate in going first, so that a machine that slows down favours neither.
-        if number % 2 == 0 {
-            comparison.baseline = round::measure(&mut bare, server.pid).await?;
-            comparison.measured = round::measure(&mut tenure, server.pid).await?;
-        } else {
-            comparison.measured = round::measure(&mut tenure, server.pid).await?;
-            comparison.baseline = round::measure(&mut bare, server.pid).await?;
-        }
+    let mut comparisons = Round::default();
+    for (comparison, count) in comparisons.iter_mut().zip(CLIENT_COUNTS) {
+        comparison.measured = round::measure(&mut tenure[..count], server.pid).await?;
+        comparison.baseline = round::measure(&mut bare[..count], server.pid).await?;
     }
-    Ok(rounds)
+    Ok(comparisons)
 }
 
 /// Compares Tenure with the bare lock.
