@@ -20,6 +20,7 @@ const JOB: &str =
 
 /// Runs jobs of both builds under the lock `name`, and returns how many turns each build got.
 /// Fails if two jobs overlap, if tokens do not rise, or if a job does not end.
+#[expect(clippy::disallowed_methods, reason = "it bounds a test, not a lease")]
 pub fn compete(builds: [&Tenure; 2], name: &str) -> Result<[usize; 2]> {
     let folder = tempfile::tempdir()?;
     let path = folder.path().display().to_string();
