@@ -7,6 +7,7 @@ import postgresJs from "postgres";
 import { LockManager, postgres } from "tenure";
 
 import { quiet } from "./behaviour/helpers.mjs";
+import { inner } from "./inner.mjs";
 import { linkTo } from "./link.mjs";
 import { startPgpool, startPostgres } from "./servers.mjs";
 
@@ -52,6 +53,20 @@ test("pools listen behind a plain proxy, and a direct connection causes no error
   assert.match(await waiting(await clientOf(proxied)), /waiters poll/);
   assert.ok(mock.calls.every((call) => !/pool_version/.test(call.arguments[0])));
   for (const open of [poolOf, postgresJs]) assert.equal(await waiting(open(proxied)), "listens");
+});
+
+test("a local proxy that has the client's port by chance is noticed", async () => {
+  const { PoolerCheck } = await inner("stores/postgres/poolers");
+  const pid = 7;
+  const check = (clientAddress, remotePort) => {
+    const row = [pid, 40_000, "127.0.0.1", "5432", clientAddress];
+    return new PoolerCheck().refuse(row, pid, { localPort: 40_000, remoteAddress: "127.0.0.1", remotePort });
+  };
+
+  await check("127.0.0.1", 5432);
+  await assert.rejects(check("127.0.0.1", 9999), /a pooler or a proxy/);
+  // Address translation keeps the client's port.
+  await check("127.0.0.2", 9999);
 });
 
 test("a mode that replicates statements is refused by name", limit, async (t) => {

@@ -21,7 +21,8 @@ export interface Probe {
 
 /** The backend's side. The locking clause keeps it on the primary, as in the dialect's statements. @internal */
 export const BACKEND =
-  "SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port', true) FOR SHARE";
+  "SELECT pg_backend_pid(), inet_client_port(), host(inet_server_addr()), current_setting('port', true), " +
+  "host(inet_client_addr()) AS client FOR SHARE";
 
 /** How long the probe's notification may take, in ms. */
 const NOTIFICATION_TIMEOUT = 2_000;
@@ -55,9 +56,12 @@ export class PoolerCheck {
 }
 
 /** A proxy changes both ends of the socket, unlike address translation. */
-function isSameSocket([, clientPort, address, port]: unknown[], ends: Ends): boolean {
-  if (Number(clientPort) === ends.localPort) return true;
-  if (Number(port) !== ends.remotePort) return false;
+function isSameSocket([, clientPort, address, port, clientAddress]: unknown[], ends: Ends): boolean {
+  const isSamePort = Number(port) === ends.remotePort;
+  // A proxy's socket can have the client's port by chance. No address is translated within the server's machine, so
+  // another server port then reveals the proxy.
+  if (Number(clientPort) === ends.localPort) return isSamePort || clientAddress !== address;
+  if (!isSamePort) return false;
   if (ends.isUnixSocket) return address === null;
 
   // Each machine has the loopback address, so a tunnel may have it at both of its ends.
