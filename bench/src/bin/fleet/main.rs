@@ -13,6 +13,7 @@ mod server_cpu;
 #[path = "../../spread.rs"]
 mod spread;
 mod strict;
+#[path = "../../upsert.rs"]
 mod upsert;
 mod waiters;
 
