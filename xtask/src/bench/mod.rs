@@ -30,7 +30,7 @@ type Benchmark = fn(&mut String) -> Result<()>;
 /// code.
 const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("pairs", &["redis"], |figures| on_server("redis", "tenure-bench", figures)),
-    ("names", &["redis"], |figures| on_server("redis", "names", figures)),
+    ("names", &["redis", "postgres"], many_names),
     ("blocking", &["redis"], |figures| on_server("redis", "blocking", figures)),
     ("renewals", &["redis"], |figures| {
         as_text(figures, |text| on_server("redis", "renewals", text))
@@ -128,6 +128,20 @@ fn program(name: &str) -> Command {
 fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
     record(program(name).env("TENURE_STORE", url), printed)
+}
+
+/// Measures many tasks of one process, on Redis and on a PostgreSQL with real flushes.
+fn many_names(printed: &mut String) -> Result<()> {
+    printed.push_str("| client | tasks | delay | pairs/s | the peer's | ratio | least to most |\n");
+    printed.push_str("|---|---|---|---|---|---|---|\n");
+    let mut run_on = |name: &str, port: u16| {
+        record(program("names").args([name, &url(name, &[port]), &port.to_string()]), printed)
+    };
+
+    let (redis, _) = servers::start("redis")?;
+    run_on("redis", redis.port())?;
+    let postgres = DiskPostgres::start(&[])?;
+    run_on("postgres", postgres.server.port())
 }
 
 /// Measures many clients on unrelated locks, beside others that wait or have waited.

@@ -1,95 +1,109 @@
-//! Compares Tenure with rslock when many tasks of one process each use their own lock name. It runs
-//! on the Redis at `TENURE_STORE`. A *pair* is one acquire and its release.
+//! Compares Tenure with a peer when many tasks of one process each use their own lock name. A
+//! *pair* is one acquire and its release.
+//!
+//! Usage: `names redis|postgres URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
 
-use std::{env, time::Duration};
+mod client;
+#[path = "../../delay.rs"]
+mod delay;
+#[path = "../../upsert.rs"]
+mod upsert;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
-use rslock::LockManager;
-use tenure::Lock;
-use tenure_lite::{RedisOptions, RedisRs, Tokio};
-use tokio::{runtime::Runtime, task::JoinSet, time::Instant};
+use std::{env, net::Ipv4Addr, time::Duration};
+
+use anyhow::{Result, bail};
+use tokio::runtime::Runtime;
+
+use crate::{client::Client, upsert::UpsertLock};
 
 /// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
-const PAIRS_PER_ROUND: u32 = 32_000;
 
-#[derive(Clone)]
-enum Client {
-    Tenure(tenure::Client),
-    Lite(tenure_lite::Client<Tokio, RedisRs>),
-    Rslock(LockManager),
+/// The round trip of a network within one data centre.
+const DELAY: Duration = Duration::from_micros(500);
+
+/// The pairs a second in one round.
+#[derive(Clone, Copy, Default)]
+struct Rates {
+    ours: f64,
+    /// Those of the peer's fastest setting.
+    peer: f64,
 }
 
 fn main() -> Result<()> {
-    let url = env::var("TENURE_STORE").context("TENURE_STORE is not set")?;
-    println!("| tasks | client | pairs/s | rslock, pairs/s | ratio | least to most |");
-    println!("|---|---|---|---|---|---|");
+    let arguments: Vec<_> = env::args().skip(1).collect();
+    let [server, url, port] = &arguments[..] else { bail!("give redis|postgres URL PORT") };
+    let relay = delay::relay((Ipv4Addr::LOCALHOST, port.parse()?).into(), DELAY)?;
+    let distant = url.replace(&format!(":{port}"), &format!(":{}", relay.port()));
 
-    Runtime::new()?.block_on(async {
-        let rslock = Client::Rslock(LockManager::new(vec![&*url]));
-        let full = Client::Tenure(tenure::connect(&url).await?);
-        let connection = redis::Client::open(&*url)?.get_connection_manager().await?;
-        let lite = Client::Lite(tenure_lite::redis_rs(connection, RedisOptions::new())?);
-
-        for tasks in [1, 16, 640] {
-            compare("`tenure`", [&rslock, &full], tasks).await?;
-            compare("`tenure-lite` on redis-rs", [&rslock, &lite], tasks).await?;
-        }
-        Ok(())
-    })
-}
-
-/// Measures rslock and one other client, in that order in `clients`, and prints their row.
-async fn compare(title: &str, clients: [&Client; 2], tasks: u32) -> Result<()> {
-    let mut rounds = [[0.0; 2]; ROUNDS];
-    for (round, rates) in rounds.iter_mut().enumerate() {
-        // The clients alternate in going first, so that a machine that slows down favours neither.
-        let order = if round % 2 == 0 { [0, 1] } else { [1, 0] };
-        for index in order {
-            rates[index] = clients[index].pairs_per_second(tasks).await?;
+    let runtime = Runtime::new()?;
+    for (delay, url) in [("none", url), ("0.5 ms", &distant)] {
+        match server.as_str() {
+            "redis" => runtime.block_on(on_redis(delay, url))?,
+            "postgres" => runtime.block_on(on_postgres(delay, url))?,
+            _ => bail!("the server is redis or postgres"),
         }
     }
-
-    let ratio = |[theirs, ours]: [f64; 2]| ours / theirs;
-    rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));
-    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|index| ratio(rounds[index]));
-    let [theirs, ours] = rounds[ROUNDS / 2];
-    println!(
-        "| {tasks} | {title} | {ours:.0} | {theirs:.0} | {median:.1} | {least:.1} to {most:.1} |"
-    );
     Ok(())
 }
 
-impl Client {
-    async fn pairs_per_second(&self, tasks: u32) -> Result<f64> {
-        let started = Instant::now();
-        let task = |task| self.clone().run(format!("bench-{task}"), PAIRS_PER_ROUND / tasks);
-        let running: JoinSet<_> = (0..tasks).map(task).collect();
-        running.join_all().await.into_iter().collect::<Result<()>>()?;
-        Ok(f64::from(PAIRS_PER_ROUND) / started.elapsed().as_secs_f64())
+async fn on_redis(delay: &str, url: &str) -> Result<()> {
+    let rslock = [Client::rslock(url, false)?, Client::rslock(url, true)?];
+    let full = Client::tenure(url).await?;
+    let lite = Client::lite(url).await?;
+
+    for (title, client) in [("`tenure`", full), ("`tenure-lite`", lite)] {
+        for tasks in [1, 16, 64, 640] {
+            let figures = compare(&client, &rslock, tasks).await?;
+            println!("| {title} on Redis | {tasks} | {delay} | {figures} |");
+        }
+    }
+    Ok(())
+}
+
+async fn on_postgres(delay: &str, url: &str) -> Result<()> {
+    const TASKS: usize = 64;
+
+    tenure::init(url).await?;
+    UpsertLock::create_table(url).await?;
+    let upsert = [Client::upsert(url).await?];
+    let full = Client::tenure(url).await?;
+
+    let figures = compare(&full, &upsert, TASKS).await?;
+    println!("| `tenure` on PostgreSQL | {TASKS} | {delay} | {figures} |");
+    Ok(())
+}
+
+/// Measures `ours` and each of the peer's settings, and returns the cells of their row.
+async fn compare(ours: &Client, peer: &[Client], tasks: usize) -> Result<String> {
+    let mut rounds = [Rates::default(); ROUNDS];
+    for (round, rates) in rounds.iter_mut().enumerate() {
+        // The clients alternate in going first, so that a machine that slows down favours neither.
+        if round % 2 == 0 {
+            rates.ours = ours.pairs_per_second(tasks).await?;
+            rates.peer = fastest(peer, tasks).await?;
+        } else {
+            rates.peer = fastest(peer, tasks).await?;
+            rates.ours = ours.pairs_per_second(tasks).await?;
+        }
     }
 
-    async fn run(self, name: String, pairs: u32) -> Result<()> {
-        match self {
-            Self::Tenure(store) => {
-                let lock = Lock::new(store, name)?;
-                for _ in 0..pairs {
-                    let released = lock.acquire().await?.release().await;
-                    ensure!(released.confirmed, "a release was not confirmed");
-                }
-            }
-            Self::Lite(locks) => {
-                for _ in 0..pairs {
-                    locks.with(&name, async |_| ()).await?;
-                }
-            }
-            Self::Rslock(manager) => {
-                for _ in 0..pairs {
-                    let held = manager.lock(name.as_str(), Duration::from_secs(30)).await;
-                    manager.unlock(&held.map_err(|error| anyhow!("rslock: {error}"))?).await;
-                }
-            }
-        }
-        Ok(())
+    rounds.sort_by(|a, b| a.ratio().total_cmp(&b.ratio()));
+    let [least, median, most] = [0, ROUNDS / 2, ROUNDS - 1].map(|index| rounds[index].ratio());
+    let Rates { ours, peer } = rounds[ROUNDS / 2];
+    Ok(format!("{ours:.0} | {peer:.0} | {median:.2} | {least:.1} to {most:.1}"))
+}
+
+async fn fastest(clients: &[Client], tasks: usize) -> Result<f64> {
+    let mut rate = 0.0;
+    for client in clients {
+        rate = client.pairs_per_second(tasks).await?.max(rate);
+    }
+    Ok(rate)
+}
+
+impl Rates {
+    fn ratio(self) -> f64 {
+        self.ours / self.peer
     }
 }
