@@ -114,9 +114,10 @@ impl Script {
             include_str!("reservation.lua"),
             include_str!("refusal.lua"),
             include_str!("wake.lua"),
+            include_str!("spare_tokens.lua"),
             include_str!("batch.lua")
         ),
-        "45b33675d36a450945c3023987058f1676488a9b"
+        "ef2d726fb25a9a85fa0cd8baba1c5ef3576b4c78"
     );
 
     /// Enqueues for, claims, renews or releases a fair lock.

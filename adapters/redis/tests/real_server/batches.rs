@@ -37,6 +37,13 @@ fn tokens(replies: &[Reply]) -> BTreeSet<u64> {
     replies.iter().map(token).collect()
 }
 
+/// Returns the number that follows `label` in the server's `INFO`.
+async fn statistic(server: &Server, label: &str) -> u64 {
+    let info: String = server.raw(&["INFO", "all"]).await;
+    let rest = info.lines().find_map(|line| line.strip_prefix(label)).unwrap();
+    rest.split(',').next().unwrap().parse().unwrap()
+}
+
 #[tokio::test]
 async fn a_batch_does_what_single_requests_do() {
     for options in ["", "?prefix=shop:", "?tokens=counter", "?prefix=%7Bshop%7D&tokens=counter"] {
@@ -74,6 +81,30 @@ async fn a_batch_does_what_single_requests_do() {
         next_hint(&mut hints).await;
         assert_eq!(server.keys().await.len(), 1, "only the counter");
     }
+}
+
+#[tokio::test]
+async fn a_batch_of_refused_tries_writes_nothing() {
+    const CHANGES: &str = "rdb_changes_since_last_save:";
+    let server = Server::start(&[]);
+    let store = connect(url_with_documented_acl(&server).await).await;
+    send_all(&store, acquire(1)).await;
+
+    let before = statistic(&server, CHANGES).await;
+    let refusals = send_all(&store, acquire(2)).await;
+    assert!(refusals.iter().all(|it| matches!(it, Reply::Busy { .. })));
+    assert_eq!(statistic(&server, CHANGES).await, before);
+}
+
+#[tokio::test]
+async fn only_the_first_grant_of_a_batch_draws_a_token() {
+    let server = Server::start(&[]);
+    let store = connect(url_with_documented_acl(&server).await).await;
+    run(&server, "CONFIG RESETSTAT").await;
+
+    assert_eq!(tokens(&send_all(&store, acquire(1)).await).len(), COUNT);
+    let increments = statistic(&server, "cmdstat_incr:calls=").await;
+    assert_eq!(increments, 2, "the first alone, and the others together");
 }
 
 #[tokio::test]

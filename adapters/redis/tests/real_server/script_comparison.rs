@@ -260,11 +260,13 @@ impl Steps {
 
     /// Returns a command of another program, or one that stands for many earlier steps.
     fn interference(&mut self) -> Vec<String> {
-        const COUNTERS: [&str; 8] = [
+        const COUNTERS: [&str; 10] = [
             "text",
             "-2",
             "-1",
             "7",
+            "999999997",
+            "1900000999999997",
             "2147483646",
             "9007199254740992",
             "9223372036854775806",

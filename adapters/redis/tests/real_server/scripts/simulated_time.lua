@@ -22,8 +22,11 @@ local redis = (function(try, error_reply)
         try('HDEL', 'test:expiries', key)
         return try('DEL', key)
     end
-    -- Its arguments are none, or PX ms.
-    function simulated.SET(key, value, _, millis)
+    -- Its arguments are none, KEEPTTL, PX ms, or NX PX ms.
+    function simulated.SET(key, value, first, second, third)
+        if first == 'KEEPTTL' then return try('SET', key, value) end
+        if first == 'NX' and try('EXISTS', key) == 1 then return false end
+        local millis = third or second
         simulated.DEL(key)
         local reply = try('SET', key, value)
         if millis then simulated.PEXPIRE(key, millis) end
