@@ -142,9 +142,11 @@ impl Reservable for Client {
     }
 
     async fn send(&self, call: Call<'_>) -> Result<Answer, StoreError> {
+        // These futures are boxed, because they are several times as large as a batch's entry.
         let lock = call.lock.as_bytes();
+        let send_alone = || Box::pin(self.send_alone(call));
         if let RequestKind::Watch { .. } | RequestKind::Unwatch { .. } = call.request {
-            return self.watch(lock, call).await;
+            return Box::pin(self.watch(lock, call)).await;
         }
 
         self.resubscribe();
@@ -153,9 +155,9 @@ impl Reservable for Client {
             && let Some(batches) = connection.batches()
         {
             connection.admit(Limits::of(&call)).await?;
-            return batches.execute(&self.keys, call, || self.send_alone(call)).await;
+            return batches.execute(&self.keys, call, send_alone).await;
         }
-        self.send_alone(call).await
+        send_alone().await
     }
 
     async fn cancel(&self, call: Call<'_>) -> Result<Reply, StoreError> {
