@@ -72,4 +72,4 @@ pub use unanswered::Unanswered;
 pub use url::TlsFile;
 pub use url::{AtAfterSlash, Host, StoreUrl, TlsFiles, UrlError, UrlOptions};
 #[doc(hidden)]
-pub use wait_progress::{HolderUse, WaitNeeds, WaitNews, WaitProgress};
+pub use wait_progress::{HolderUse, WaitEvent, WaitNeeds, WaitProgress};

@@ -44,19 +44,19 @@ pub struct WaitProgress {
     state: Mutex<State>,
 }
 
-/// What has happened since the driver last asked.
-#[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-pub struct WaitNews {
+/// What a store has found out since the driver last asked.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::exhaustive_enums, reason = "a driver must handle every event")]
+pub enum WaitEvent {
     /// The request has had no reply for so long that it probably waits. This proves nothing.
-    pub is_stalled: bool,
-    /// The lock was held at some time after the request began.
-    pub was_held: bool,
+    Stalled,
+    /// The lock was held at some time after the request began. The token is the one read last.
+    Held(Option<Token>),
 }
 
 #[derive(Debug, Default)]
 struct State {
-    news: WaitNews,
+    event: Option<WaitEvent>,
     /// Whether the current request has met a holder.
     has_met_holder: bool,
     /// Whether an earlier request has.
@@ -86,7 +86,7 @@ impl WaitProgress {
 
     /// Records that the request probably waits.
     pub fn stalled(&self) {
-        self.state().news.is_stalled = true;
+        self.state().event.get_or_insert(WaitEvent::Stalled);
     }
 
     /// Records a refusal that names no holder. Only a request's first one is news.
@@ -94,7 +94,7 @@ impl WaitProgress {
         let state = &mut *self.state();
         if !state.has_met_holder {
             state.has_met_holder = true;
-            state.news.was_held = true;
+            state.event = Some(WaitEvent::Held(state.holder));
         }
     }
 
@@ -104,7 +104,7 @@ impl WaitProgress {
         state.has_met_holder = true;
         state.has_read_holder = true;
         state.holder = holder;
-        state.news.was_held = true;
+        state.event = Some(WaitEvent::Held(holder));
     }
 
     /// Returns whether the current request has met a holder.
@@ -131,9 +131,9 @@ impl WaitProgress {
         self.state().holder
     }
 
-    /// Returns the news, and clears it.
-    pub fn take_news(&self) -> WaitNews {
-        mem::take(&mut self.state().news)
+    /// Returns the event since the last call. Meeting a holder replaces a stall, which it explains.
+    pub fn take_event(&self) -> Option<WaitEvent> {
+        self.state().event.take()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -47,6 +47,7 @@ mod store_queue;
 pub mod testing;
 pub mod ticket;
 mod turn;
+mod wakes;
 mod warnings;
 mod watch;
 

@@ -1,4 +1,4 @@
-//! What leases cost in memory, counted by an allocator. The test has a process of its own, because all
+//! What leases cost in memory, counted by an allocator. The tests have a process of their own, because all
 //! leases of a process share tables, which count for whichever thread makes them grow.
 
 #![allow(clippy::unwrap_used, clippy::wildcard_enum_match_arm, reason = "tests fail by panicking")]
@@ -43,6 +43,31 @@ async fn a_held_lease_takes_about_1_160_bytes_and_a_released_one_none() {
     assert!(left < LEASES, "{left} bytes are left");
 }
 
+#[tokio::test]
+async fn a_wait_for_a_free_lock_creates_no_local_queue() {
+    tenure::simulate_thread();
+    let guarantees =
+        Guarantees::new(Fencing::None, Tenancy::Term, Failover::Impossible, Fairness::None);
+    let store = Arc::new(GrantsEverything(guarantees));
+    let client = tenure::connect_with(move || ready(Ok(Arc::clone(&store)))).await.unwrap();
+    let lock = Lock::builder(client, "a").ttl(Duration::from_secs(86_400)).build().unwrap();
+
+    let of_try = allocations_of_pair(async || lock.try_acquire().await.unwrap()).await;
+    let of_wait = allocations_of_pair(async || lock.acquire().await.unwrap()).await;
+    // They are the waiter, its waker, and the lists of messages and of callers to wake.
+    assert!(of_wait <= of_try + 4, "{of_wait} for a wait, and {of_try} for a try");
+}
+
+/// Returns how many allocations an acquire and its release make, on average.
+async fn allocations_of_pair(acquire: impl AsyncFn() -> Guard) -> usize {
+    const PAIRS: usize = 200;
+    let before = ALLOCATIONS.get();
+    for _ in 0..PAIRS {
+        assert!(acquire().await.release().await.confirmed);
+    }
+    (ALLOCATIONS.get() - before) / PAIRS
+}
+
 /// Acquires the leases, with a TTL so long that none is renewed.
 async fn hold_many(store: &Arc<GrantsEverything>) -> Vec<Guard> {
     let mut guards = Vec::new();
@@ -63,18 +88,21 @@ async fn release(guards: Vec<Guard>) {
 thread_local! {
     /// How many bytes this thread has allocated and not yet freed.
     static ALLOCATED: Cell<isize> = const { Cell::new(0) };
+    /// How often it has allocated.
+    static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-/// An allocator that keeps `ALLOCATED` up to date.
+/// An allocator that keeps `ALLOCATED` and `ALLOCATIONS` up to date.
 struct CountingAllocator;
 
 // SAFETY: every call is passed on to the system's allocator.
 unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATED.set(ALLOCATED.get() + cost(layout));
+        ALLOCATIONS.set(ALLOCATIONS.get() + 1);
         // SAFETY: the caller's obligations are the same.
         unsafe { System.alloc(layout) }
     }

@@ -72,8 +72,12 @@ struct State {
 
 impl Outcomes {
     pub(crate) fn of(lock: &LockContext) -> Self {
-        let key = Key::new(lock.parent().unwrap_or(lock), Access::Exclusive);
-        Self(OUTCOMES.open(key, Mutex::default))
+        Self(OUTCOMES.open(key_of(lock), Mutex::default))
+    }
+
+    /// Returns whether anybody keeps the outcomes of `lock`.
+    pub(crate) fn exist_for(lock: &LockContext) -> bool {
+        OUTCOMES.find(&key_of(lock)).is_some()
     }
 
     /// Records an acquire that the store has had since `began`, and has not answered yet.
@@ -239,6 +243,10 @@ pub(crate) fn correct(error: AcquireError, obstacle: Option<Obstacle>) -> Acquir
         }
         (error, _) => error,
     }
+}
+
+fn key_of(lock: &LockContext) -> Key {
+    Key::new(lock.parent().unwrap_or(lock), Access::Exclusive)
 }
 
 /// Returns the bit of the request's server. A single server counts as the only node.

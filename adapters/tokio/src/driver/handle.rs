@@ -3,7 +3,7 @@
 use std::{
     future::poll_fn,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
 use tenure_core::{Token, Wait};
@@ -39,7 +39,7 @@ pub(crate) enum Purpose {
     LastTry(Mode),
     /// The attempt of a local queue, which has no caller yet. It has its first waiter's needs, if
     /// the store reports the progress of a wait.
-    Attempt(Outcomes, Option<WaitNeeds>),
+    Attempt(Option<Outcomes>, Option<WaitNeeds>),
     /// A part of a composed lock, whose caller has already passed the local queue.
     Part,
     /// A campaign, with the value to publish.
@@ -120,6 +120,13 @@ impl Driver {
         // The engine is stepped on this thread, so nothing has happened in between.
         let _ = self.poll(cx, Milestone::Reported);
         news.unwrap_or_default()
+    }
+
+    /// Waits for the first news of a local queue's attempt, and returns the token if that news is
+    /// a plain grant. Anything else is left for [`poll_attempt`](Self::poll_attempt).
+    pub(crate) fn poll_plain_grant(&self, cx: &Context<'_>) -> Poll<Option<Token>> {
+        ready!(self.poll(cx, Milestone::Reported));
+        Poll::Ready(self.view.with_engine(|engine| engine.plain_grant()).flatten())
     }
 
     /// Asks the store without waiting for the next poll.

@@ -21,7 +21,7 @@ use super::{
     batch::{Batches, Renewable},
     timers::{Tick, Timers},
 };
-use crate::sleep::MAX_SLEEP;
+use crate::{sleep::MAX_SLEEP, wakes::Wakes};
 
 /// How many jobs run before the scheduler yields. It also bounds a batch of renewals, in which each
 /// lease waits for all the others.
@@ -30,7 +30,7 @@ const JOBS_PER_PASS: usize = 1_024;
 /// What a scheduler runs: a lease.
 pub(super) trait Job: Renewable + Sized {
     /// Does a bounded amount of work, because the job was queued or its timer `fired`.
-    fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>);
+    fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>, wakes: &mut Wakes);
 }
 
 /// Runs the jobs of one runtime when they are woken or their timers fire.
@@ -104,8 +104,11 @@ impl<J: Job> Scheduler<J> {
         }
         queue.ready.push_back(job);
         queue.pushed += 1;
+        let is_idle = queue.task == TaskState::Idle;
         drop(queue);
-        self.start();
+        if is_idle {
+            self.start();
+        }
     }
 
     /// Returns a function that tells whether any job that is queued now has yet to run.
@@ -212,9 +215,10 @@ impl<J: Job> Scheduler<J> {
     /// Runs the jobs and sends their renewals in batches. Returns whether there were any renewals.
     fn run_jobs(&self, jobs: impl Iterator<Item = (Option<Tick>, Arc<J>)>) -> bool {
         let mut batches = Batches::new();
+        let mut wakes = Wakes::default();
         for (fired, job) in jobs {
             // One job's panic must not end the others. The panic hook has reported it.
-            drop(catch_unwind(AssertUnwindSafe(|| job.run(fired, &mut batches))));
+            drop(catch_unwind(AssertUnwindSafe(|| job.run(fired, &mut batches, &mut wakes))));
         }
 
         let batches = batches.take();

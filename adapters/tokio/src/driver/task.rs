@@ -21,6 +21,7 @@ use crate::{
     context::LockContext,
     engine::{Engine, Milestone, Step},
     process::{exit::PendingRelease, fork::Generation},
+    wakes::Wakes,
 };
 
 /// One lease as a scheduler sees it: an engine behind a mutex, with its waker and its timer.
@@ -144,7 +145,7 @@ impl LeaseTask {
 }
 
 impl Job for LeaseTask {
-    fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>) {
+    fn run(self: Arc<Self>, fired: Option<Tick>, batches: &mut Batches<Self>, wakes: &mut Wakes) {
         /// The pause before the next step after a panic.
         const RETRY: Duration = Duration::from_millis(1);
         /// The timer of a background lease that needs none. Closing a store finds its leases by
@@ -175,7 +176,7 @@ impl Job for LeaseTask {
         drop(guard);
 
         if let Some(waiter) = satisfied {
-            waiter.waker.wake();
+            wakes.add(waiter.waker);
         }
         if let Some(renewal) = step.renewal {
             batches.add(self, renewal);

@@ -1,8 +1,10 @@
 //! Routes a lease's wake-ups to the task that currently steps it.
 
 use std::{
-    mem,
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     task::{Wake, Waker},
 };
 
@@ -21,16 +23,19 @@ use crate::engine::Inbox;
 pub(super) struct LeaseWaker<J> {
     job: Weak<J>,
     state: Mutex<State<J>>,
+    /// Whether there was a wake-up since the last step began. It changes only under the mutex, and
+    /// is outside it to save eight bytes for each lease.
+    woken: AtomicBool,
+    /// Whether the store has reported that the lock may be free.
+    hint: AtomicBool,
+    /// Whether `ended_sessions` has any, so that each look at the lease need not lock the mutex.
+    has_ended_sessions: AtomicBool,
 }
 
 struct State<J> {
     scheduler: Arc<Scheduler<J>>,
     /// The task that steps the lease in place of the scheduler.
     caller: Option<Waker>,
-    /// Whether there was a wake-up since the last step began.
-    woken: bool,
-    /// Whether the store has reported that the lock may be free.
-    hint: bool,
     /// The nonces whose sessions the store has reported as ended.
     #[expect(clippy::box_collection, reason = "rarely used, and every lease has the field")]
     ended_sessions: Option<Box<Vec<Nonce>>>,
@@ -38,9 +43,13 @@ struct State<J> {
 
 impl<J: Job> LeaseWaker<J> {
     pub(super) fn new(job: Weak<J>, scheduler: Arc<Scheduler<J>>) -> Arc<Self> {
-        let state =
-            State { scheduler, caller: None, woken: false, hint: false, ended_sessions: None };
-        Arc::new(Self { job, state: Mutex::new(state) })
+        Arc::new(Self {
+            job,
+            state: Mutex::new(State { scheduler, caller: None, ended_sessions: None }),
+            woken: AtomicBool::new(false),
+            hint: AtomicBool::new(false),
+            has_ended_sessions: AtomicBool::new(false),
+        })
     }
 
     pub(super) fn scheduler(&self) -> Arc<Scheduler<J>> {
@@ -51,13 +60,13 @@ impl<J: Job> LeaseWaker<J> {
         let mut state = locked(&self.state);
         state.scheduler = scheduler;
         // A wake-up that is queued at the old scheduler must not suppress one at the new.
-        state.woken = false;
+        self.woken.store(false, Ordering::Relaxed);
     }
 
     /// Begins a step by `caller`, which gets the wake-ups from now on.
     pub(super) fn begin_inline_step(&self, caller: &Waker) {
         let mut state = locked(&self.state);
-        state.woken = false;
+        self.woken.store(false, Ordering::Relaxed);
         match &mut state.caller {
             Some(known) => known.clone_from(caller),
             none => *none = Some(caller.clone()),
@@ -67,8 +76,8 @@ impl<J: Job> LeaseWaker<J> {
     /// Begins a step by the scheduler. If a caller steps the lease, this wakes it and returns
     /// `false`.
     pub(super) fn begin_scheduled_step(&self) -> bool {
-        let mut state = locked(&self.state);
-        state.woken = state.caller.is_some();
+        let state = locked(&self.state);
+        self.woken.store(state.caller.is_some(), Ordering::Relaxed);
         let Some(caller) = state.caller.clone() else { return true };
         drop(state);
         caller.wake();
@@ -79,9 +88,9 @@ impl<J: Job> LeaseWaker<J> {
     pub(super) fn hand_to_scheduler(self: &Arc<Self>) {
         let mut state = locked(&self.state);
         let had_caller = state.caller.take().is_some();
-        let missed = had_caller && state.woken;
+        let missed = had_caller && self.woken.load(Ordering::Relaxed);
         if missed {
-            state.woken = false;
+            self.woken.store(false, Ordering::Relaxed);
         }
         drop(state);
 
@@ -92,16 +101,16 @@ impl<J: Job> LeaseWaker<J> {
 
     /// Puts a store's notice into the inbox, and wakes the lease.
     pub(super) fn deliver(self: &Arc<Self>, notice: Input) {
-        let mut state = locked(&self.state);
         if let Input::SessionLost { nonce } = notice {
+            let mut state = locked(&self.state);
             let ended = state.ended_sessions.get_or_insert_default();
             if !ended.contains(&nonce) {
                 ended.push(nonce);
             }
+            self.has_ended_sessions.store(true, Ordering::SeqCst);
         } else {
-            state.hint = true;
+            self.hint.store(true, Ordering::SeqCst);
         }
-        drop(state);
         self.wake_by_ref();
     }
 }
@@ -112,8 +121,8 @@ impl<J: Job> Wake for LeaseWaker<J> {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        let mut state = locked(&self.state);
-        let queued = mem::replace(&mut state.woken, true);
+        let state = locked(&self.state);
+        let queued = self.woken.swap(true, Ordering::Relaxed);
         if let Some(caller) = state.caller.clone() {
             drop(state);
             caller.wake();
@@ -131,10 +140,18 @@ impl<J: Job> Inbox for Arc<LeaseWaker<J>> {
         Notices::new(move |notice| waker.deliver(notice))
     }
 
-    fn take_notices(&self) -> impl Iterator<Item = Input> {
-        let mut state = locked(&self.state);
-        let ended = state.ended_sessions.take().into_iter().flat_map(|ended| *ended);
-        let hint = mem::take(&mut state.hint).then_some(Input::Hint);
-        ended.map(|nonce| Input::SessionLost { nonce }).chain(hint)
+    fn take_notice(&self) -> Option<Input> {
+        if self.has_ended_sessions.load(Ordering::SeqCst) {
+            let mut state = locked(&self.state);
+            if let Some(nonce) = state.ended_sessions.as_mut().and_then(|ended| ended.pop()) {
+                return Some(Input::SessionLost { nonce });
+            }
+            state.ended_sessions = None;
+            self.has_ended_sessions.store(false, Ordering::SeqCst);
+        }
+
+        // Reading is much cheaper than swapping, and there is rarely a hint.
+        let has_hint = self.hint.load(Ordering::SeqCst) && self.hint.swap(false, Ordering::SeqCst);
+        has_hint.then_some(Input::Hint)
     }
 }

@@ -15,15 +15,22 @@ use crate::{contention::Outcomes, context::LockContext, status::TokenWentBack};
 
 impl Engine {
     /// Makes the engine report to a queue, instead of to its lock. Call it before the first step.
-    pub(crate) fn serve_queue(&mut self, outcomes: Outcomes) {
+    pub(crate) fn serve_queue(&mut self, outcomes: Option<Outcomes>) {
         self.announced = Announced::NotYet;
-        let history = self.history.get_or_insert_default();
-        history.outcomes = Some(outcomes);
-        history.attempt = Some(Attempt::default());
+        self.is_attempt = true;
+        if outcomes.is_some() {
+            self.history.get_or_insert_default().outcomes = outcomes;
+        }
     }
 
     pub(crate) fn take_reports(&mut self) -> Vec<Report> {
-        self.attempt().map(|attempt| mem::take(&mut attempt.reports)).unwrap_or_default()
+        let Some(history) = &mut self.history else { return Vec::new() };
+        mem::take(&mut history.attempt.reports)
+    }
+
+    /// Returns the token, if the lease was granted and the queue has nothing else to learn.
+    pub(crate) fn plain_grant(&self) -> Option<Token> {
+        self.token.filter(|_| !self.has_reports())
     }
 
     /// Gives the granted lease to the caller of `lock`. `seen` is the highest token that `lock` had
@@ -31,24 +38,31 @@ impl Engine {
     /// not change (S46).
     pub(crate) fn assign_to(&mut self, lock: &Arc<LockContext>, seen: Option<Token>) {
         self.context = Arc::clone(lock);
-        let (Some(got), Some(history)) = (self.token, &mut self.history) else { return };
+        let Some(got) = self.token else { return };
+        self.is_attempt = false;
         lock.remember(got);
 
         // A token that is not above every token seen before means that the store has lost data.
-        let highest_holder = history.attempt.take().and_then(|attempt| attempt.highest_holder);
-        let seen = [highest_holder, seen].into_iter().flatten().max();
-        let went_back = seen.filter(|seen| got <= *seen).map(|seen| TokenWentBack { seen, got });
-        let was_logged = history.token_went_back.is_some();
-        history.token_went_back = went_back;
+        let history = self.history.take();
+        let highest_holder = history.as_ref().and_then(|history| history.attempt.highest_holder);
+        let Some(seen) = highest_holder.max(seen).filter(|seen| got <= *seen) else { return };
+        self.history.get_or_insert_default().token_went_back = Some(TokenWentBack { seen, got });
 
-        self.forget_failures();
-
-        if !was_logged && let Some(TokenWentBack { seen, got }) = went_back {
+        let was_logged = history.is_some_and(|history| history.token_went_back.is_some());
+        if !was_logged {
             telemetry::record(Event::TokenWentBack { seen, got }, &lock.name, None, None);
         }
     }
 
+    /// Returns what the queue is told, if the acquire belongs to one.
     pub(super) fn attempt(&mut self) -> Option<&mut Attempt> {
-        self.history.as_mut()?.attempt.as_mut()
+        if !self.is_attempt {
+            return None;
+        }
+        Some(&mut self.history.get_or_insert_default().attempt)
+    }
+
+    pub(super) fn has_reports(&self) -> bool {
+        self.history.as_ref().is_some_and(|history| !history.attempt.reports.is_empty())
     }
 }

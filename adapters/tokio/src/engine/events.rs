@@ -19,7 +19,7 @@ impl Engine {
 
         match event {
             Event::Acquired { token, basis } => {
-                if self.attempt().is_none() {
+                if !self.is_attempt {
                     self.context.remember(token);
                 }
                 self.token = Some(token);

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// What went wrong in one acquire so far. An acquire that succeeds at once allocates it only
-/// if it has a timeout or queues, or records its holder.
+/// if it has a timeout or follows other waiters, or records its holder.
 #[derive(Default)]
 pub(super) struct History {
     pub(super) last_error: Option<StoreError>,
@@ -29,13 +29,13 @@ pub(super) struct History {
     pub(super) refusals: Refusals,
     /// Set while the wait polls often, because the holder is foreign.
     pub(super) fast_poller: Option<FastPoller<'static>>,
-    /// The outcomes of all requests of this process for the lock. For an acquire that does not
-    /// queue, this is set at its first refusal or failure.
+    /// The outcomes of all requests of this process for the lock. For an acquire that follows no
+    /// other waiter, this is set at its first refusal or failure.
     pub(super) outcomes: Option<Outcomes>,
     /// The start of a wait that has a timeout.
     pub(super) began: Epoch,
-    /// Set until a caller receives the lease, if the acquire belongs to a local queue.
-    pub(super) attempt: Option<Attempt>,
+    /// Empty unless the acquire belongs to a local queue.
+    pub(super) attempt: Attempt,
     /// Set if the store reports the progress of requests that block.
     pub(super) blocked: Option<Blocked>,
     /// When the caller's wait ends.
@@ -86,6 +86,12 @@ pub(crate) enum Report {
         error: StoreError,
         is_down: bool,
     },
+}
+
+impl Attempt {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.reports.is_empty() && self.highest_holder.is_none()
+    }
 }
 
 impl History {

@@ -58,6 +58,8 @@ pub(crate) struct Engine {
     released: Option<bool>,
     /// When the next step is due, or `NEVER`.
     alarm: Instant,
+    /// Whether the acquire belongs to a local queue, and no caller has received the lease yet.
+    is_attempt: bool,
     /// Whether a detach waits for a renewal.
     detaching: bool,
     /// Whether the lease is held for a job with a period, and so cannot be detached.
@@ -113,8 +115,8 @@ pub(crate) trait Inbox {
     /// Returns the channel to give to the store.
     fn notices(&self) -> Notices;
 
-    /// Returns the notices that have arrived. Repeated notices count once.
-    fn take_notices(&self) -> impl Iterator<Item = Input>;
+    /// Returns the next notice that has arrived. Repeated notices count once.
+    fn take_notice(&self) -> Option<Input>;
 }
 
 /// What the caller of [`Engine::step`] must do next.
@@ -176,6 +178,7 @@ impl Engine {
             phase: Phase::Active,
             released: None,
             alarm: Instant::NEVER,
+            is_attempt: false,
             detaching: false,
             has_period: false,
             demand: Demand::Alone,

@@ -63,7 +63,7 @@ impl Engine {
 
         let releasing = !active && self.token.is_some() && request.releases();
         let warn = self.should_warn(request, &error);
-        let has_caller = self.attempt().is_none();
+        let has_caller = !self.is_attempt;
         let error = &*self.history.get_or_insert_default().last_error.insert(error);
         telemetry::request_failed(&self.context.name, request.name(), error, warn);
 
@@ -98,8 +98,13 @@ impl Engine {
     /// Tells the other waiters of the process of a reply.
     pub(super) fn share_reply(&mut self, now: Instant, entry: &Entry, response: &Response) {
         let refusal = response.contended();
-        let is_wanted = self.is_sharing() || refusal.is_some();
-        if !is_wanted || !self.asks_store(entry) {
+        if !self.asks_store(entry) {
+            return;
+        }
+        // Other waiters may have come since an attempt began.
+        let has_listeners = || self.is_attempt && Outcomes::exist_for(&self.context);
+        let is_wanted = self.is_sharing() || refusal.is_some() || has_listeners();
+        if !is_wanted {
             return;
         }
 
@@ -195,7 +200,7 @@ impl Engine {
         {
             history.was_refused = true;
         }
-        if history.contended.is_none() && history.attempt.is_none() {
+        if history.contended.is_none() && !self.is_attempt {
             metrics::contended();
         }
         history.contended = Some(contended);
@@ -207,7 +212,7 @@ impl Engine {
         }
         history.contended_attempt = quorum_attempt;
 
-        match &mut history.attempt {
+        match self.attempt() {
             Some(attempt) => {
                 attempt.highest_holder = attempt.highest_holder.max(contended.holder);
                 attempt.reports.push(Report::Refused(contended));
@@ -222,7 +227,7 @@ impl Engine {
         let History { token_went_back, since, attempt, .. } = mem::take(&mut **history);
         **history = History { token_went_back, since, attempt, ..History::default() };
 
-        let is_empty = token_went_back.is_none() && since.is_none() && history.attempt.is_none();
+        let is_empty = token_went_back.is_none() && since.is_none() && history.attempt.is_empty();
         if is_empty {
             self.history = None;
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tenure_core::RequestKind;
-use tenure_store::{WaitNeeds, WaitProgress};
+use tenure_store::{WaitEvent, WaitNeeds, WaitProgress};
 
 use super::{
     Engine,
@@ -36,25 +36,26 @@ impl Engine {
         let Some(Blocked { progress, request: Some((kind, sent)) }) = &history.blocked else {
             return;
         };
-        let news = progress.take_news();
-        let holder = progress.holder();
         let request = Request::Store(*kind);
         let sent = *sent;
 
-        if news.is_stalled {
-            history.was_refused = true;
-            if let Some(attempt) = &mut history.attempt {
-                attempt.reports.push(Report::Stalled);
+        match progress.take_event() {
+            Some(WaitEvent::Stalled) => {
+                history.was_refused = true;
+                if let Some(attempt) = self.attempt() {
+                    attempt.reports.push(Report::Stalled);
+                }
             }
-        }
-        if news.was_held {
-            // A probe beside this request may already have read the token.
-            let outcomes = self.outcomes();
-            let known = outcomes.obstacle(sent).and_then(Result::ok).unwrap_or_default();
-            let contended = Contended { holder: holder.or(known.holder), ..Contended::default() };
+            Some(WaitEvent::Held(holder)) => {
+                // A probe beside this request may already have read the token.
+                let outcomes = self.outcomes();
+                let known = outcomes.obstacle(sent).and_then(Result::ok).unwrap_or_default();
+                let held = Contended { holder: holder.or(known.holder), ..Contended::default() };
 
-            outcomes.replied(&self.context, &request, sent, Some(contended));
-            self.note_contention(&request, Some(contended));
+                outcomes.replied(&self.context, &request, sent, Some(held));
+                self.note_contention(&request, Some(held));
+            }
+            None => {}
         }
     }
 }

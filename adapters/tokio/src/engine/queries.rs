@@ -62,11 +62,7 @@ impl Engine {
                 let refused = self.history.as_ref().is_some_and(|history| history.was_refused);
                 refused || self.has_reached(Milestone::Decided)
             }
-            Milestone::Reported => {
-                let attempt = self.history.as_ref().and_then(|history| history.attempt.as_ref());
-                let has_reports = attempt.is_some_and(|attempt| !attempt.reports.is_empty());
-                has_reports || self.has_reached(Milestone::Decided)
-            }
+            Milestone::Reported => self.has_reports() || self.has_reached(Milestone::Decided),
             Milestone::Decided => {
                 self.token.is_some() || self.denial().is_some() || self.usage == Usage::Cancelled
             }

@@ -37,9 +37,10 @@ impl Engine {
         let refusal = if self.reserver.is_some() { refusal } else { Refusal::Held };
 
         let history = self.history.get_or_insert_default();
-        match &mut history.attempt {
-            Some(attempt) => attempt.reports.push(Report::Cause { sent: entry.epoch, refusal }),
-            None => history.refusals.record((), refusal),
+        if self.is_attempt {
+            history.attempt.reports.push(Report::Cause { sent: entry.epoch, refusal });
+        } else {
+            history.refusals.record((), refusal);
         }
 
         history.fast_poller = FAST_POLLERS.get().admit(history.fast_poller.take(), refusal);

@@ -101,7 +101,7 @@ impl Engine {
     /// Passes notices to the machine, and returns whether there were any.
     pub(crate) fn receive_notices(&mut self, inbox: &impl Inbox) -> bool {
         let mut received = false;
-        for notice in inbox.take_notices() {
+        while let Some(notice) = inbox.take_notice() {
             self.machine.handle(self.context.now(), notice);
             if let Some(waiter) = self.waiter() {
                 waiter.woken();

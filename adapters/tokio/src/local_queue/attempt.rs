@@ -36,8 +36,13 @@ impl Attempt {
         outcomes: Outcomes,
         needs: Option<WaitNeeds>,
     ) -> Result<Self, AcquireError> {
-        let driver = Driver::start(lock, wait, Purpose::Attempt(outcomes, needs))?;
+        let driver = Driver::start(lock, wait, Purpose::Attempt(Some(outcomes), needs))?;
         Ok(Self { driver, wait, overtakes, is_contended: false, needs })
+    }
+
+    /// Makes an attempt of the acquire that was started for a lone waiter.
+    pub(super) const fn of_lone_waiter(driver: Driver) -> Self {
+        Self { driver, wait: Wait::Forever, overtakes: false, is_contended: false, needs: None }
     }
 
     /// Returns the lock whose settings it has.

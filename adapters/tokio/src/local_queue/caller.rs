@@ -19,6 +19,7 @@ use crate::{
     engine::metrics,
     error::AcquireError,
     process::{exit::PendingRelease, fork::Generation, thread},
+    wakes::Wakes,
 };
 
 pub(super) type Mailbox = UnboundedSender<Message>;
@@ -166,16 +167,17 @@ impl Caller {
         mut driver: Driver,
         token: Token,
         demand: Demand,
+        wakes: &mut Wakes,
     ) -> Result<(), Driver> {
         let Some(reply) = self.pending_reply() else { return Err(driver) };
         driver.assign_to(&self.lock, self.seen, demand);
-        decide(reply, Ok((driver, token)));
+        decide(reply, Ok((driver, token)), wakes);
         Ok(())
     }
 
     pub(super) fn fail(&self, error: AcquireError) {
         if let Some(reply) = self.pending_reply() {
-            decide(reply, Err(error));
+            decide(reply, Err(error), &mut Wakes::default());
         }
     }
 
@@ -190,7 +192,7 @@ impl Caller {
     pub(super) fn take_turnstile(&self) {
         if let Some(mut reply) = self.pending_reply() {
             reply.needs_turnstile = true;
-            unlock_and_wake(reply);
+            unlock_and_wake(reply, &mut Wakes::default());
         }
     }
 
@@ -223,16 +225,16 @@ impl Caller {
     }
 }
 
-fn decide(mut reply: MutexGuard<'_, Reply>, decision: Decision) {
+fn decide(mut reply: MutexGuard<'_, Reply>, decision: Decision, wakes: &mut Wakes) {
     reply.decision = Some(decision);
     reply.has_ended = true;
-    unlock_and_wake(reply);
+    unlock_and_wake(reply, wakes);
 }
 
-fn unlock_and_wake(mut reply: MutexGuard<'_, Reply>) {
+fn unlock_and_wake(mut reply: MutexGuard<'_, Reply>, wakes: &mut Wakes) {
     let waker = reply.waker.take();
     drop(reply);
     if let Some(waker) = waker {
-        waker.wake();
+        wakes.add(waker);
     }
 }

@@ -3,10 +3,12 @@
 //!
 //! Each name that has waiters has a queue on Tenure's thread. It runs one attempt at a time, which
 //! belongs to no caller, and hands the running lease to the first waiter with equal settings (S46).
+//! A lone waiter's attempt starts before the queue exists, and most are granted without one.
 
 mod attempt;
 mod caller;
 mod last_tries;
+mod lone_waiter;
 mod pause;
 mod probe;
 mod queue;

@@ -5,6 +5,7 @@
 
 use std::{
     collections::hash_map::Entry,
+    mem,
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
     sync::{Arc, Mutex},
@@ -25,11 +26,13 @@ use tokio::{
 
 use super::{
     caller::{Mailbox, Message},
+    lone_waiter::LoneWaiter,
     queue::LocalQueue,
 };
 use crate::{
     contention::Key,
     process::{fork::PerProcess, thread},
+    wakes::Wakes,
 };
 
 /// The pause before the next step after a panic, such as that of a lock's clock.
@@ -38,11 +41,20 @@ const RETRY: Duration = Duration::from_millis(1);
 /// How many messages are handled before the task yields.
 const MESSAGES_PER_PASS: usize = 1_024;
 
-/// A queue, with the waker and the timer that cause its next step.
+/// The waiters for one lock, with the waker and the timer that cause their next step.
 struct Running {
-    queue: LocalQueue,
+    stage: Stage,
     waker: Waker,
     alarm: Option<Pin<Box<Sleep>>>,
+}
+
+#[derive(Default)]
+enum Stage {
+    /// Nobody waits.
+    #[default]
+    Idle,
+    Lone(LoneWaiter),
+    Queue(Box<LocalQueue>),
 }
 
 /// Wakes one queue by sending its key to the task.
@@ -82,10 +94,13 @@ async fn serve(mailbox: Mailbox, mut messages: UnboundedReceiver<Message>) {
     let mut batch = Vec::new();
     loop {
         messages.recv_many(&mut batch, MESSAGES_PER_PASS).await;
+        let mut wakes = Wakes::default();
         for message in batch.drain(..) {
+            let handle = AssertUnwindSafe(|| handle(&mut queues, &mailbox, message, &mut wakes));
             // One queue's panic must not end the others. The panic hook has reported it.
-            drop(catch_unwind(AssertUnwindSafe(|| handle(&mut queues, &mailbox, message))));
+            drop(catch_unwind(handle));
         }
+        drop(wakes);
 
         if queues.is_empty() {
             queues.shrink_to(MESSAGES_PER_PASS);
@@ -96,7 +111,12 @@ async fn serve(mailbox: Mailbox, mut messages: UnboundedReceiver<Message>) {
     }
 }
 
-fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: Message) {
+fn handle(
+    queues: &mut HashMap<Key, Running>,
+    mailbox: &Mailbox,
+    message: Message,
+    wakes: &mut Wakes,
+) {
     let key = match &message {
         Message::Join(caller) | Message::Leave(caller, _) => {
             Key::new(&caller.lock, Access::Exclusive)
@@ -112,20 +132,19 @@ fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: M
 
     let mut entry = match (queues.entry(key), &message) {
         (Entry::Occupied(entry), _) => entry,
-        (Entry::Vacant(entry), Message::Join(caller)) => {
+        (Entry::Vacant(entry), Message::Join(_)) => {
             let waker = QueueWaker { mailbox: mailbox.clone(), key: entry.key().clone() };
             let waker = Waker::from(Arc::new(waker));
-            let queue = LocalQueue::new(Arc::clone(&caller.lock));
-            entry.insert_entry(Box::new(Running { queue, waker, alarm: None }))
+            entry.insert_entry(Running { stage: Stage::Idle, waker, alarm: None })
         }
         (Entry::Vacant(_), _) => return,
     };
 
     let running = entry.get_mut();
-    let stepped = catch_unwind(AssertUnwindSafe(|| running.step(message)));
+    let stepped = catch_unwind(AssertUnwindSafe(|| running.step(message, wakes)));
     let due = stepped.unwrap_or_else(|_panic| Some(Instant::now() + RETRY));
 
-    if running.queue.is_idle() {
+    if running.is_idle() {
         entry.remove();
     } else if let Some(due) = due {
         running.set_alarm(due);
@@ -134,13 +153,44 @@ fn handle(queues: &mut HashMap<Key, Box<Running>>, mailbox: &Mailbox, message: M
 
 impl Running {
     /// Applies the message, and returns when to step again at the latest.
-    fn step(&mut self, message: Message) -> Option<Instant> {
+    fn step(&mut self, message: Message, wakes: &mut Wakes) -> Option<Instant> {
+        let cx = Context::from_waker(&self.waker);
+        let queue = match (mem::take(&mut self.stage), &message) {
+            (Stage::Idle, Message::Join(caller)) => {
+                // After a panic, the queue keeps the waiter and tries again.
+                let start = AssertUnwindSafe(|| LoneWaiter::start(caller, &cx));
+                if let Ok(Some(lone)) = catch_unwind(start) {
+                    let due = lone.late_at;
+                    self.stage = Stage::Lone(lone);
+                    return due;
+                }
+                Box::new(LocalQueue::new(Arc::clone(&caller.lock)))
+            }
+            (Stage::Idle, _) => return None,
+            (Stage::Lone(lone), Message::Wake(_)) if let Some(token) = lone.plain_grant(&cx) => {
+                lone.pass_grant(token, wakes);
+                return None;
+            }
+            (Stage::Lone(lone), _) => Box::new(lone.into_queue()),
+            (Stage::Queue(queue), _) => queue,
+        };
+
+        self.stage = Stage::Queue(queue);
+        let Stage::Queue(queue) = &mut self.stage else { return None };
         match message {
-            Message::Join(caller) => self.queue.join(caller),
-            Message::Leave(caller, _delays_exit) => self.queue.leave(caller.since),
+            Message::Join(caller) => queue.join(caller),
+            Message::Leave(caller, _delays_exit) => queue.leave(caller.since),
             Message::Wake(_) | Message::WakeAll => {}
         }
-        self.queue.step(&Context::from_waker(&self.waker))
+        queue.step(&cx)
+    }
+
+    fn is_idle(&self) -> bool {
+        match &self.stage {
+            Stage::Idle => true,
+            Stage::Lone(_) => false,
+            Stage::Queue(queue) => queue.is_idle(),
+        }
     }
 
     fn set_alarm(&mut self, due: Instant) {

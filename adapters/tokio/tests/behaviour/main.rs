@@ -16,6 +16,7 @@ mod holding;
 mod holdings;
 mod last_try;
 mod local_queue;
+mod lone_waiter;
 mod many_members;
 #[cfg(feature = "metrics")]
 mod metrics;

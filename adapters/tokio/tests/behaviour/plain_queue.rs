@@ -30,7 +30,7 @@ use crate::{
 const WITHOUT_QUEUE: [Waiting; 2] = [Waiting::Poll, Waiting::PollAndWatch];
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn store(waiting: Waiting) -> (MemoryStore, Client) {
+pub(crate) fn store(waiting: Waiting) -> (MemoryStore, Client) {
     let store = MemoryStore::builder().waiting(waiting).build();
     (store.clone(), client(&store))
 }
@@ -40,11 +40,11 @@ fn builder(client: &Client) -> LockBuilder {
     Lock::builder(client.clone(), "a").ttl(HOUR).attempt_timeout(60 * SECOND).poll_pause(HOUR, HOUR)
 }
 
-fn lock(client: &Client) -> Lock {
+pub(crate) fn lock(client: &Client) -> Lock {
     builder(client).build().unwrap()
 }
 
-async fn soon<F: Future>(future: F) -> F::Output {
+pub(crate) async fn soon<F: Future>(future: F) -> F::Output {
     timeout(60 * SECOND, future).await.unwrap()
 }
 

@@ -28,6 +28,7 @@ use crate::{
     engine::Report,
     error::AcquireError,
     store_call,
+    wakes::Wakes,
 };
 
 /// How many grants are rushed after a caller has given up between its grant and its guard, which is
@@ -77,6 +78,14 @@ impl LocalQueue {
             rushed_grants: 0,
             lock,
         }
+    }
+
+    /// Creates the queue of a waiter whose `attempt` is already running.
+    pub(super) fn with_attempt(caller: Arc<Caller>, attempt: Attempt) -> Self {
+        let mut queue = Self::new(Arc::clone(&caller.lock));
+        queue.join(caller);
+        queue.attempt = Some(attempt);
+        queue
     }
 
     pub(super) fn join(&mut self, caller: Arc<Caller>) {
@@ -293,7 +302,7 @@ impl LocalQueue {
             let Some(caller) = receiver.cloned() else { return };
 
             self.leave(caller.since);
-            match caller.grant(driver, token, self.demand()) {
+            match caller.grant(driver, token, self.demand(), &mut Wakes::default()) {
                 Ok(()) => return,
                 Err(unused) => driver = unused,
             }
