@@ -61,8 +61,8 @@ impl SeenEnds {
     fn are_same_socket(self, own: Ends) -> bool {
         let is_same_server_port = self.server_port == Some(own.server_port);
 
-        // A proxy's socket can have the client's port by chance. No address is translated within
-        // the server's machine, so another server port then reveals the proxy.
+        // A proxy's socket can have the client's port by chance. Addresses are rarely translated
+        // within the server's machine, so another server port then counts as a proxy.
         if own.client_port.is_some() && self.client_port == own.client_port {
             return is_same_server_port || !self.has_local_peer;
         }

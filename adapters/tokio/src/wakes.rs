@@ -8,7 +8,7 @@ use std::{
     task::Waker,
 };
 
-/// The most callers in a burst, which bounds how long the first one waits.
+/// The most callers in a burst. A smaller burst ends with the pass that has collected it.
 const BURST: usize = 32;
 
 /// Callers that are woken when there are enough of them, or when this is dropped.

@@ -54,8 +54,8 @@ async fn a_wait_for_a_free_lock_creates_no_local_queue() {
 
     let of_try = allocations_of_pair(async || lock.try_acquire().await.unwrap()).await;
     let of_wait = allocations_of_pair(async || lock.acquire().await.unwrap()).await;
-    // They are the waiter, its waker, and the lists of messages and of callers to wake.
-    assert!(of_wait <= of_try + 4, "{of_wait} for a wait, and {of_try} for a try");
+    // They are the waiter, its waker and its listener, and the lists of messages and of callers to wake.
+    assert!(of_wait <= of_try + 5, "{of_wait} for a wait, and {of_try} for a try");
 }
 
 /// Returns how many allocations an acquire and its release make, on average.

@@ -5,7 +5,7 @@
 //! by one poll pause.
 
 use std::{
-    collections::{HashMap, hash_map::Entry},
+    collections::HashMap,
     hash::BuildHasher as _,
     mem,
     sync::{Arc, Mutex},
@@ -21,8 +21,7 @@ use crate::{context::LockContext, process::fork::PerProcess};
 /// The table of holders does not shrink below this.
 const MIN_CAPACITY: usize = 1_024;
 
-/// The token is `None` while the lock is being released.
-type Holders = HashMap<u64, Option<Token>, foldhash::quality::RandomState>;
+type Holders = HashMap<u64, Token, foldhash::quality::RandomState>;
 
 static HOLDERS: PerProcess<Mutex<Holders>> = PerProcess::new();
 static LISTENERS: Registry<Mutex<Listener>> = Registry::new();
@@ -59,27 +58,8 @@ impl Releases {
     }
 }
 
-pub(crate) fn add(lock: &LockContext, token: Token) {
-    with_key(lock, |holders, key| holders.insert(key, Some(token)));
-}
-
-/// Records a stage of the release of the grant `token`, and tells the lock's local queue.
-pub(crate) fn report(lock: &LockContext, token: Token, release: Release) {
-    with_key(lock, |holders, key| {
-        // A holder whose lease was broken may have a successor already.
-        let Entry::Occupied(mut holder) = holders.entry(key) else { return };
-        match release {
-            Release::Begun { .. } if *holder.get() == Some(token) => *holder.get_mut() = None,
-            Release::Ended if holder.get().is_none() => drop(holder.remove()),
-            Release::Begun { .. } | Release::Ended => {}
-        }
-
-        let is_mostly_empty = holders.len() < holders.capacity() / 8;
-        if is_mostly_empty {
-            holders.shrink_to(MIN_CAPACITY);
-        }
-    });
-
+/// Tells the lock's local queue, if it has one, of a release.
+pub(crate) fn report(lock: &LockContext, release: Release) {
     if let Some(listener) = LISTENERS.find(&Key::new(lock, Access::Exclusive)) {
         let mut listener = locked(&listener);
         listener.releases.push(release);
@@ -89,14 +69,27 @@ pub(crate) fn report(lock: &LockContext, token: Token, release: Release) {
     }
 }
 
-/// Returns the token of this process's holder of the lock, if there is one.
-pub(crate) fn find(lock: &LockContext) -> Option<Token> {
-    with_key(lock, |holders, key| holders.get(&key).copied().flatten())
+pub(crate) fn add(lock: &LockContext, token: Token) {
+    with_key(lock, |holders, key| holders.insert(key, token));
 }
 
-/// Returns whether this process holds the lock, or is still releasing it.
-pub(crate) fn is_in_use(lock: &LockContext) -> bool {
-    with_key(lock, |holders, key| holders.contains_key(&key))
+pub(crate) fn remove(lock: &LockContext, token: Token) {
+    with_key(lock, |holders, key| {
+        // A holder whose lease was broken may have a successor already.
+        if holders.get(&key) == Some(&token) {
+            holders.remove(&key);
+        }
+
+        let is_mostly_empty = holders.len() < holders.capacity() / 8;
+        if is_mostly_empty {
+            holders.shrink_to(MIN_CAPACITY);
+        }
+    });
+}
+
+/// Returns the token of this process's holder of the lock, if there is one.
+pub(crate) fn find(lock: &LockContext) -> Option<Token> {
+    with_key(lock, |holders, key| holders.get(&key).copied())
 }
 
 /// Calls `access` with the locked table and the lock's hash.

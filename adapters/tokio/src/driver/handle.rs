@@ -129,6 +129,11 @@ impl Driver {
         Poll::Ready(self.view.with_engine(|engine| engine.plain_grant()).flatten())
     }
 
+    /// Gives `outcomes` to a local queue's attempt that was started without them.
+    pub(crate) fn report_to(&self, outcomes: Outcomes) {
+        self.view.with_engine(|engine| engine.share_outcomes(outcomes));
+    }
+
     /// Asks the store without waiting for the next poll.
     pub(crate) fn hint(&self) {
         self.task().hint();

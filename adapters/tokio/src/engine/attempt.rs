@@ -18,9 +18,14 @@ impl Engine {
     pub(crate) fn serve_queue(&mut self, outcomes: Option<Outcomes>) {
         self.announced = Announced::NotYet;
         self.is_attempt = true;
-        if outcomes.is_some() {
-            self.history.get_or_insert_default().outcomes = outcomes;
+        if let Some(outcomes) = outcomes {
+            self.share_outcomes(outcomes);
         }
+    }
+
+    /// Keeps `outcomes` until the acquire ends, so that a late failure is judged by later replies.
+    pub(crate) fn share_outcomes(&mut self, outcomes: Outcomes) {
+        self.history.get_or_insert_default().outcomes = Some(outcomes);
     }
 
     pub(crate) fn take_reports(&mut self) -> Vec<Report> {

@@ -101,7 +101,7 @@ impl Engine {
         if !self.asks_store(entry) {
             return;
         }
-        // Other waiters may have come since an attempt began.
+        // A lone waiter's reply also matters to those who still follow earlier requests.
         let has_listeners = || self.is_attempt && Outcomes::exist_for(&self.context);
         let is_wanted = self.is_sharing() || refusal.is_some() || has_listeners();
         if !is_wanted {

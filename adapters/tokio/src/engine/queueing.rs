@@ -102,14 +102,15 @@ impl Engine {
 
         if self.announced == Announced::Held {
             self.announced = Announced::Releasing;
+            holders::remove(&self.context, token);
             let was_used = self.usage != Usage::Acquiring;
-            holders::report(&self.context, token, Release::Begun { was_used });
+            holders::report(&self.context, Release::Begun { was_used });
         }
 
         let is_over = matches!(self.publisher.status(), Status::Lost { .. } | Status::Released);
         if self.announced == Announced::Releasing && is_over {
             self.announced = Announced::Never;
-            holders::report(&self.context, token, Release::Ended);
+            holders::report(&self.context, Release::Ended);
         }
     }
 

@@ -13,7 +13,10 @@ use tokio::time::Instant;
 
 use super::{attempt::Attempt, caller::Caller, queue::LocalQueue};
 use crate::{
-    contention::{Demand, holders},
+    contention::{
+        Demand,
+        holders::{self, Releases},
+    },
     driver::{Driver, Purpose},
     sleep::MAX_SLEEP,
     wakes::Wakes,
@@ -23,6 +26,8 @@ use crate::{
 pub(super) struct LoneWaiter {
     caller: Arc<Caller>,
     driver: Driver,
+    /// A local holder may cause a refusal, and release the lock before that refusal arrives.
+    releases: Releases,
     /// When the waiter's timeout needs the queue's attention.
     pub(super) late_at: Option<Instant>,
 }
@@ -34,7 +39,7 @@ impl LoneWaiter {
         let lock = &caller.lock;
         // A request that blocks in the store needs probes.
         let store_blocks = lock.config.waiting() == Waiting::Block;
-        if store_blocks || lock.store.is_closed() || holders::is_in_use(lock) {
+        if store_blocks || lock.store.is_closed() || holders::find(lock).is_some() {
             return None;
         }
 
@@ -48,7 +53,7 @@ impl LoneWaiter {
         let driver = Driver::start(lock, Wait::Forever, Purpose::Attempt(None, None)).ok()?;
         // The engine is stepped on this thread, so it has no news yet.
         let _ = driver.poll_plain_grant(cx);
-        Some(Self { caller: Arc::clone(caller), driver, late_at })
+        Some(Self { caller: Arc::clone(caller), driver, releases: Releases::of(lock), late_at })
     }
 
     /// Returns the token, if the attempt was granted and a queue would have nothing else to do.
@@ -63,6 +68,9 @@ impl LoneWaiter {
     }
 
     pub(super) fn into_queue(self) -> LocalQueue {
-        LocalQueue::with_attempt(self.caller, Attempt::of_lone_waiter(self.driver))
+        let queue = LocalQueue::with_attempt(self.caller, Attempt::of_lone_waiter(self.driver));
+        // The queue has found the same listener by now, with the releases that it has received.
+        drop(self.releases);
+        queue
     }
 }

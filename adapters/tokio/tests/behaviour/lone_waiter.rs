@@ -8,7 +8,7 @@ use futures_lite::future::poll_once;
 use tenure::{AcquireError, Lock};
 use tenure_core::Waiting;
 use tenure_memory::{Fault, Gate, Kind};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     background::wait_until,
@@ -38,25 +38,48 @@ async fn a_second_waiter_takes_over_the_attempt_of_the_first() {
 async fn a_release_that_ends_before_its_refusal_arrives_is_not_missed() {
     let (store, client) = store(Waiting::Poll);
     let lock = lock(&client);
-    let guard = lock.acquire().await.unwrap();
+    let [grant, refusal] = [Gate::new(), Gate::new()];
+    for answer in [&grant, &refusal] {
+        store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(answer.clone()));
+    }
 
-    let release_request = Gate::new();
-    store.fail_next_of(Kind::Release, Fault::HoldRequest(release_request.clone()));
-    let mut release = pin!(guard.release());
-    assert!(poll_once(&mut release).await.is_none());
-    wait_until(|| store.requests(Kind::Release) == 1);
+    // The process does not know of the holder yet when the waiter asks.
+    let mut holder = pin!(lock.try_acquire());
+    assert!(poll_once(&mut holder).await.is_none());
+    soon(grant.arrived(1)).await;
+    let mut waiter = pin!(lock.acquire());
+    assert!(poll_once(&mut waiter).await.is_none());
+    soon(refusal.arrived(1)).await;
 
-    let refusal = Gate::new();
-    store.fail_next_of(Kind::Acquire, Fault::HoldAnswer(refusal.clone()));
-    let mut acquire = pin!(lock.acquire());
-    assert!(poll_once(&mut acquire).await.is_none());
-    wait_until(|| store.requests(Kind::Acquire) == 2);
-
-    release_request.open();
-    assert!(soon(release).await.confirmed);
+    grant.open();
+    assert!(soon(holder).await.unwrap().release().await.confirmed);
     refusal.open();
     // The next poll is an hour away.
-    assert!(soon(acquire).await.is_ok());
+    assert!(soon(waiter).await.is_ok());
+}
+
+#[tokio::test]
+async fn the_late_failure_of_a_cancelled_attempt_does_not_hide_a_later_holder() {
+    let (store, client) = store(Waiting::Poll);
+    let lock = lock(&client);
+
+    // This request never reaches the store, and times out after its caller has left.
+    let lost = Gate::new();
+    store.fail_next_of(Kind::Acquire, Fault::HoldRequest(lost.clone()));
+    let hasty = Lock::builder(client.clone(), "a").attempt_timeout(SECOND).build().unwrap();
+    let mut cancelled = Box::pin(hasty.acquire());
+    assert!(poll_once(&mut cancelled).await.is_none());
+    soon(lost.arrived(1)).await;
+    drop(cancelled);
+
+    let _guard = soon(lock.acquire()).await.unwrap();
+    let obstacle = lock.track_obstacle();
+    let mut waiter = pin!(lock.acquire());
+    assert!(poll_once(&mut waiter).await.is_none());
+    wait_until(|| obstacle().is_some());
+
+    sleep(2 * SECOND).await;
+    assert!(matches!(obstacle(), Some(Ok(_))), "{:?}", obstacle());
 }
 
 #[tokio::test]

@@ -58,8 +58,8 @@ export class PoolerCheck {
 /** A proxy changes both ends of the socket, unlike address translation. */
 function isSameSocket([, clientPort, address, port, clientAddress]: unknown[], ends: Ends): boolean {
   const isSamePort = Number(port) === ends.remotePort;
-  // A proxy's socket can have the client's port by chance. No address is translated within the server's machine, so
-  // another server port then reveals the proxy.
+  // A proxy's socket can have the client's port by chance. Addresses are rarely translated within the server's machine,
+  // so another server port then counts as a proxy.
   if (Number(clientPort) === ends.localPort) return isSamePort || clientAddress !== address;
   if (!isSamePort) return false;
   if (ends.isUnixSocket) return address === null;

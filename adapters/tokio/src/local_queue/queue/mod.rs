@@ -84,6 +84,7 @@ impl LocalQueue {
     pub(super) fn with_attempt(caller: Arc<Caller>, attempt: Attempt) -> Self {
         let mut queue = Self::new(Arc::clone(&caller.lock));
         queue.join(caller);
+        attempt.driver.report_to(queue.outcomes.clone());
         queue.attempt = Some(attempt);
         queue
     }
