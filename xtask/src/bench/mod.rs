@@ -42,6 +42,7 @@ const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     }),
     ("fleet", &["redis", "postgres"], fleet),
     ("javascript", &["redis"], |figures| in_node("bench.mjs", figures)),
+    ("javascript-busy", &["redis", "postgres"], busy_node),
     ("javascript-fleet", &["redis"], |figures| in_node("bench-fleet.mjs", figures)),
     ("javascript-start", &["redis"], |figures| in_node("bench-start.mjs", figures)),
     ("fenced", &["postgres"], fenced),
@@ -177,6 +178,16 @@ fn in_node(script: &str, printed: &mut String) -> Result<()> {
     let (_redis, url) = servers::start("redis")?;
     let script = root().join("bindings-wasm/tests").join(script);
     record(command("node").arg(script).arg(url), printed)
+}
+
+/// Measures many tasks of one Node process, on Redis and on a PostgreSQL with real flushes.
+fn busy_node(printed: &mut String) -> Result<()> {
+    wasm::package()?;
+    let (_redis, redis_url) = servers::start("redis")?;
+    let postgres = DiskPostgres::start(&[])?;
+    let script = root().join("bindings-wasm/tests/bench-busy.mjs");
+    let postgres_url = url("postgres", &[postgres.server.port()]);
+    record(command("node").arg(script).args([redis_url, postgres_url]), printed)
 }
 
 /// Compares a fenced transaction with a plain one, on several database clients.

@@ -22,8 +22,9 @@ struct Headline {
 }
 
 /// Each table's marker, and its rows.
-const TABLES: [(&str, &[Headline]); 4] = [
+const TABLES: [(&str, &[Headline]); 5] = [
     ("summary: free", FREE),
+    ("summary: busy", BUSY),
     ("summary: contended", CONTENDED),
     ("summary: fleet", FLEET),
     ("summary: size", SIZE),
@@ -71,6 +72,37 @@ const FREE: &[Headline] = &[
         row: "the same, with 0.4 ms of delay | `tenure::connect`",
         column: "of rslock",
         unit: "times rslock's rate",
+    },
+];
+
+const BUSY: &[Headline] = &[
+    Headline {
+        title: "640 tasks in Rust, on Redis",
+        benchmark: "names",
+        row: "`tenure` on Redis | 640 | none",
+        column: "ratio",
+        unit: "times rslock's rate",
+    },
+    Headline {
+        title: "64 tasks in Rust, on PostgreSQL",
+        benchmark: "names",
+        row: "`tenure` on PostgreSQL | 64 | none",
+        column: "ratio",
+        unit: "times a plain upsert's rate",
+    },
+    Headline {
+        title: "64 tasks in Node, on Redis",
+        benchmark: "javascript-busy",
+        row: "Redis, 64 tasks on distinct locks",
+        column: "of the peer",
+        unit: "times redis-semaphore's rate",
+    },
+    Headline {
+        title: "64 tasks in Node, on PostgreSQL",
+        benchmark: "javascript-busy",
+        row: "PostgreSQL, 64 tasks on distinct locks",
+        column: "of the peer",
+        unit: "times a plain upsert's rate",
     },
 ];
 
