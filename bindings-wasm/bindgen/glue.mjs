@@ -23,7 +23,7 @@ export function createBindings(host: object): Bindings {
 const document = undefined;
 // Finalizers are slow, and are not needed: an instance is collected as a whole.
 const FinalizationRegistry = undefined;
-${withoutLoaders(glue)}
+${withoutHashes(withoutLoaders(glue))}
 return wasm_bindgen;
 }
 `;
@@ -37,6 +37,11 @@ export function assertServes(glue, subset) {
   for (const text of [...imports, ...exports]) {
     assert.ok(glue.includes(text), `the two modules need different glue:\n${text}`);
   }
+}
+
+/** Gives the imports the names that src/main.rs has given them in the module. */
+function withoutHashes(glue) {
+  return glue.replaceAll(/\b__wbg_(\w+)_[\da-f]{16}\b/g, "$1");
 }
 
 /**

@@ -404,16 +404,19 @@ pub fn redis_quorum_of(nodes: &JsValue) -> Result<JsValue, JsValue> {
 /// Runs a conversation to its end.
 pub(crate) fn run<'a, A: Ask>(
     keyspace: &RedisKeyspace,
-    (mut conversation, mut step): (Conversation<'a, A>, Step<'a, A::Reply>),
+    (mut conversation, step): (Conversation<'a, A>, Step<'a, A::Reply>),
     exchange: &mut Redis,
 ) -> Result<A::Reply, Stop> {
+    // A loop over the steps would be shorter, but compiles to more code for each kind of reply.
+    let mut command = match step {
+        Step::Send(command) => command,
+        Step::Done(outcome) => return outcome.map_err(failed),
+    };
     loop {
-        step = match step {
-            Step::Send(command) => {
-                conversation.next(send(keyspace, &command, exchange)?.borrowed())
-            }
+        match conversation.next(send(keyspace, &command, exchange)?.borrowed()) {
+            Step::Send(next) => command = next,
             Step::Done(outcome) => return outcome.map_err(failed),
-        };
+        }
     }
 }
 

@@ -63,9 +63,9 @@ const RUSTFLAGS: [&str; 3] = [
 ];
 
 /// The passes of `wasm-opt`. Inlining and reordering functions would make the module compress
-/// worse.
-const SHRINK: &str =
-    "--one-caller-inline-max-function-size 0 --low-memory-unused --flatten --rereloop -Oz -Oz";
+/// worse. The second round saves another 0.4%.
+const SHRINK: &str = "--one-caller-inline-max-function-size 0 --low-memory-unused \
+                      --flatten --rereloop -Oz -Oz --flatten --rereloop -Oz -Oz";
 
 /// wasm-bindgen needs the names of functions, so that `tenure` and `lease` can share their glue.
 const KEEP_NAMES: &str = r#"profile.wasm.strip = "debuginfo""#;

@@ -4,7 +4,7 @@
 //! of the library.
 
 use anyhow::{Result, bail};
-use wasm_bindgen_cli_support::Bindgen;
+use wasm_bindgen_cli_support::{Bindgen, Output};
 
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -23,7 +23,19 @@ fn main() -> Result<()> {
         .remove_producers_section(true)
         .generate_output()?;
     output.wasm_mut().customs.remove_raw("target_features");
+    shorten_imports(&mut output);
     output.emit(folder)
+}
+
+/// Removes the hash from the name of each import, as `glue.mjs` does in the glue. Hashes do not
+/// compress, and the names differ without them.
+fn shorten_imports(output: &mut Output) {
+    for import in output.wasm_mut().imports.iter_mut() {
+        let hashed = import.name.strip_prefix("__wbg_").and_then(|name| name.rsplit_once('_'));
+        if let Some((name, _hash)) = hashed {
+            import.name = name.into();
+        }
+    }
 }
 
 /// Marks reference types as unused in the section `target_features`, where the precompiled
