@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // What `close` ends: the waits, leases and observers of a manager or a store.
+import { ChurningSet } from "./churning.js";
 import { VERSION } from "../generated/version.js";
 
 /** What every built-in store has besides the members of `Store`. */
@@ -33,7 +34,7 @@ export class Lifetime {
   readonly version = VERSION;
   /** A manager's store. */
   readonly store: object | undefined;
-  readonly #members = new Set<Member>();
+  readonly #members = new ChurningSet<Member>();
   readonly #parent: Lifetime | undefined;
   readonly #dispose: (() => unknown) | undefined;
   #isClosed = false;
@@ -51,7 +52,8 @@ export class Lifetime {
   }
 
   add(member: Member): void {
-    if (this.#members.add(member).size > CAPACITY) this.#members.delete(this.#members.values().next().value!);
+    this.#members.add(member);
+    if (this.#members.size > CAPACITY) this.#members.delete(this.#members.keys().next().value!);
     this.#parent?.add(member);
   }
 

@@ -1,3 +1,4 @@
+import type { ChurningSet } from "./churning.js";
 import { whenAborted } from "./abort.js";
 import type { Leading } from "../generated/types.js";
 import { type Closable, closable } from "./lifetime.js";
@@ -75,7 +76,7 @@ export interface Store {
   /** Set if this process can record and read who holds a lock. Read it with `holdersOf`. @internal */
   readonly holders?: Holders | undefined;
   /** Set if the store learns when a connection ends. The driver of a lease is in it from its grant on. @internal */
-  readonly renewers?: Set<Renewer> | undefined;
+  readonly renewers?: ChurningSet<Renewer> | undefined;
   /** Set if the store has fences. Returns the highest token if `token` is stale. @internal */
   readonly raiseFence?: (resource: string, token: Token, signal: AbortSignal) => Promise<Token | undefined>;
 }

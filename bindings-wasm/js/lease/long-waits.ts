@@ -1,4 +1,5 @@
 // Warns once when a wait for a lock has lasted a whole TTL.
+import { ChurningMap } from "../base/churning.js";
 import { Alarm } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import { printable } from "../base/errors.js";
@@ -32,13 +33,13 @@ interface Warning {
 const warnings: Warning[] = [];
 
 /** The crowds of each store. They must not keep it alive, because a runtime may cancel a wait without notice. */
-const crowdsByStore = new WeakMap<object, Map<string, Crowd>>();
+const crowdsByStore = new WeakMap<object, ChurningMap<string, Crowd>>();
 
 /** Watches a wait until the returned function is called. */
 export function watchWait(store: object, name: string, wait: Wait): () => void {
   let crowds = crowdsByStore.get(store);
   if (!crowds) {
-    crowds = new Map();
+    crowds = new ChurningMap();
     // In a Worker, a timer ends with its HTTP request, so each wait is a crowd of its own.
     if (!IN_WORKER) crowdsByStore.set(store, crowds);
   }
@@ -63,7 +64,7 @@ export function noteWarning(store: object, name: string): void {
 /** The waits for one name in one store, with one timer for all. */
 class Crowd {
   holder: Token | undefined;
-  readonly #crowds: Map<string, Crowd>;
+  readonly #crowds: ChurningMap<string, Crowd>;
   readonly #name: string;
   readonly #waits = new Set<Wait>();
   readonly #alarm = new Alarm(() => this.#ring());
@@ -72,7 +73,7 @@ class Crowd {
   #warning: Warning | undefined;
 
   /** The crowd is in `crowds` until it is empty. */
-  constructor(crowds: Map<string, Crowd>, name: string) {
+  constructor(crowds: ChurningMap<string, Crowd>, name: string) {
     this.#crowds = crowds;
     this.#name = name;
     this.#alarm.unref();

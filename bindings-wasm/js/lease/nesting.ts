@@ -1,5 +1,6 @@
 // Warns of a request that may be waiting for its own caller. It cannot be rejected: a manager does not know its
 // callers, and an inner request that nobody awaits is legal.
+import { ChurningMap } from "../base/churning.js";
 import { clock } from "../runtime/clock.js";
 import { printable } from "../base/errors.js";
 import { noteWarning } from "./long-waits.js";
@@ -22,7 +23,7 @@ interface Waits {
 export class NestingCheck {
   readonly #store: object;
   readonly #warn: Warn;
-  readonly #waits = new Map<string, Waits>();
+  readonly #waits = new ChurningMap<string, Waits>();
   readonly #reported = new Set<string>();
 
   constructor(store: object, warn: Warn) {

@@ -1,3 +1,4 @@
+import type { ChurningSet } from "../base/churning.js";
 import type { ErrorReporter } from "./error-reporter.js";
 import type { NestingCheck } from "./nesting.js";
 import type { ManagerOptions } from "../base/options.js";
@@ -10,7 +11,7 @@ export interface Shared {
   readonly store: Store;
   readonly defaults: ManagerOptions;
   /** The requests that wait or hold, in the order in which they were made. */
-  readonly requests: Set<Listed>;
+  readonly requests: ChurningSet<Listed>;
   readonly tokens: TokenHistory;
   readonly errors: ErrorReporter;
   readonly nesting: NestingCheck;

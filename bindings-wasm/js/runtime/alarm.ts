@@ -41,11 +41,13 @@ export class Alarm {
     const now = clock.now();
     this.#due = hidden ? until : Math.min(until, now + MAX_SLEEP);
     const delay = Math.min(Math.max(Math.ceil((this.#due - now) / 1_000), 0), MAX_TIMEOUT);
-    const expire = (this.#expire = () => {
+    // V8 would put a function that is assigned where it is written into the old generation, and the owner with it.
+    const expire = () => {
       if (this.#expire !== expire) return;
       this.#disarm();
       this.#ring();
-    });
+    };
+    this.#expire = expire;
     this.#timer = setTimeout(expire, delay);
     if (setTimeout !== setOriginal) this.#backup = backUp(expire, delay);
     if (this.#background) this.unref();

@@ -1,4 +1,5 @@
 // Acquires single leases for one manager, exclusive or shared, as the core's plan says.
+import { ChurningMap, ChurningSet } from "../base/churning.js";
 import { planAccess } from "../wasm/access.js";
 import { identifies, toTiming } from "../lease/arguments.js";
 import { Driver, type Timing, configFor } from "../lease/driver.js";
@@ -24,7 +25,7 @@ import type { Micros } from "../base/vocabulary.js";
 export class Acquirer {
   readonly store: Store;
   readonly shared: Shared;
-  readonly queues = new Map<string, LocalQueue>();
+  readonly queues = new ChurningMap<string, LocalQueue>();
   readonly #exclusive: Protocol;
   /** For the callers that wait for an exclusive lock. */
   readonly #waiting: Protocol;
@@ -40,7 +41,7 @@ export class Acquirer {
     this.shared = {
       store,
       defaults,
-      requests: new Set(),
+      requests: new ChurningSet(),
       tokens: new TokenHistory(),
       errors: new ErrorReporter(),
       nesting: new NestingCheck(store, warn),
@@ -71,7 +72,7 @@ export class Acquirer {
     const timing = role.timing ?? toTiming(options, shared.defaults);
     const isRecorded = identifies(options, shared.defaults) && !isWaitersEntry(role, protocol);
     const plan = { shared, protocol, name, role, timing, isTry: Boolean(options.ifAvailable), identifies: isRecorded };
-    const queues = role.permit ? new Map() : this.queues;
+    const queues = role.permit ? new ChurningMap<string, LocalQueue>() : this.queues;
 
     const acquire = () => {
       try {

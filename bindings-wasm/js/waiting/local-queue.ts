@@ -3,6 +3,7 @@
 //
 // If the store has a queue, every waiter needs its own entry there, and the next asks once the first has one. A request
 // with `ifAvailable`, a try, does not wait in the pool.
+import type { ChurningMap } from "../base/churning.js";
 import { Alarm } from "../runtime/alarm.js";
 import type { Driver } from "../lease/driver.js";
 import { outlastingFailoverIf } from "../lease/failover.js";
@@ -35,7 +36,7 @@ export interface Queued extends Waiter<HeldLease> {
 export class LocalQueue implements PoolUser<Queued> {
   /** The latest request that is no reader. Readers are adjacent if they find the same one here. */
   lastWriter: Queued | undefined;
-  readonly #queues: Map<string, LocalQueue>;
+  readonly #queues: ChurningMap<string, LocalQueue>;
   readonly #name: string;
   readonly #pool = new Pool<Queued>(this);
   readonly #pause = new PauseForOthers();
@@ -51,7 +52,7 @@ export class LocalQueue implements PoolUser<Queued> {
   #readerWidth = 1;
 
   /** The queue is in `queues` until it is empty. */
-  constructor(queues: Map<string, LocalQueue>, name: string) {
+  constructor(queues: ChurningMap<string, LocalQueue>, name: string) {
     this.#queues = queues;
     this.#name = name;
     queues.set(name, this);
@@ -196,7 +197,9 @@ export class LocalQueue implements PoolUser<Queued> {
     try {
       const request = new LockRequest({ ...plan, protocol }, attempt, this.#listenerOf(attempt));
       this.#requests.set(attempt, request);
-      attempt.onCancel = () => this.#withdraw(attempt, request);
+      // V8 would put a function that is assigned where it is written into the old generation, and the lease with it.
+      const withdraw = () => this.#withdraw(attempt, request);
+      attempt.onCancel = withdraw;
       request.start();
     } catch (error) {
       this.#refuse(attempt, (waiter) => waiter.reject(error));

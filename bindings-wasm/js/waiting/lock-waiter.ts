@@ -1,4 +1,5 @@
 // One request for one name, as a member of its manager's queue. It follows the life of its page or HTTP request.
+import type { ChurningMap } from "../base/churning.js";
 import { LeaseLostError } from "../base/errors.js";
 import type { HeldLease } from "../lease/held-lease.js";
 import { LocalQueue, type Queued } from "./local-queue.js";
@@ -15,12 +16,12 @@ export class LockWaiter extends Waiter<HeldLease> implements Listed, PageWatcher
   readonly plan: RequestPlan;
   readonly races: boolean;
   lease: HeldLease | undefined;
-  readonly #queues: Map<string, LocalQueue>;
+  readonly #queues: ChurningMap<string, LocalQueue>;
   /** While its page is left, it is in no queue, neither here nor at the store. */
   #queue: LocalQueue | undefined;
   #heartbeat: Heartbeat | undefined;
 
-  constructor(queues: Map<string, LocalQueue>, plan: RequestPlan, ttl: Micros, options: PartOptions) {
+  constructor(queues: ChurningMap<string, LocalQueue>, plan: RequestPlan, ttl: Micros, options: PartOptions) {
     const { shared, timing, role, protocol, isTry, identifies } = plan;
     const { grace, drift } = timing;
     const races = Boolean(role.takesTurns) && !isTry && protocol.store.waiting !== "queue";

@@ -1,5 +1,6 @@
 // A transport over the user's own client. Commands are only sent while it is connected: in its offline queue they
 // would pile up during an outage, and run after the caller has given up.
+import { ChurningSet } from "../../base/churning.js";
 import { entropy, toHex } from "../../runtime/entropy.js";
 import { StoreError } from "../../base/errors.js";
 import { type Renewer, onAbort } from "../../base/store.js";
@@ -69,7 +70,7 @@ export class ClientTransport implements Transport {
   readonly query: Query;
   readonly pooledQuery: ClientAdapter["pooledQuery"];
   readonly hasFixedServer: boolean;
-  readonly renewers = new Set<Renewer>();
+  readonly renewers = new ChurningSet<Renewer>();
   readonly listeners = new Set<Listener>();
   readonly timeoutWarning: string | undefined;
   readonly connectTimeout = CONNECT_TIMEOUT;
@@ -100,7 +101,7 @@ export class ClientTransport implements Transport {
 
     // Tenure's own client reconnects only for a request.
     const reconnections = adapter.disconnect ? ["end"] : ["ready", "topology-change"];
-    const renewSoon = () => this.renewers.forEach((holder) => holder.renewSoon());
+    const renewSoon = () => [...this.renewers].forEach((holder) => holder.renewSoon());
     for (const event of reconnections) adapter.client.on(event, renewSoon);
   }
 

@@ -1,4 +1,5 @@
 // Runs the dialect's operations on one Redis server or cluster, after checking its settings.
+import type { ChurningSet } from "../../base/churning.js";
 import { whenAborted } from "../../base/abort.js";
 import { entropy } from "../../runtime/entropy.js";
 import { StoreError } from "../../base/errors.js";
@@ -134,7 +135,7 @@ export class RedisServer {
     transport.open?.();
   }
 
-  get renewers(): Set<Renewer> | undefined {
+  get renewers(): ChurningSet<Renewer> | undefined {
     return this.#transport.renewers;
   }
 

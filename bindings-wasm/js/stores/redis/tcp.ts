@@ -1,4 +1,5 @@
 // The built-in Redis client: connects on demand, reconnects, and follows a cluster's redirections.
+import { ChurningSet } from "../../base/churning.js";
 import type { Renewer } from "../../base/store.js";
 import { wasm } from "../../wasm/module.js";
 import { timedOut } from "../failures.js";
@@ -23,7 +24,7 @@ export class TcpTransport implements Transport {
   readonly connectTimeout: number;
   readonly location: () => Location;
   readonly hasFixedServer = true;
-  readonly renewers = new Set<Renewer>();
+  readonly renewers = new ChurningSet<Renewer>();
   /** The server in the address comes first, until it fails. Then the nodes of a cluster take turns. */
   readonly #nodes: Node[];
   readonly #owners = new Map<number, Node>();
@@ -87,7 +88,7 @@ export class TcpTransport implements Transport {
   /** The first of a node's connects to open ends the other. If both are open, the first to answer the same query does. */
   #start(node: Node): RedisSocket {
     const socket = new RedisSocket(node.endpoint);
-    socket.onEnd = () => this.renewers.forEach((holder) => holder.renewSoon());
+    socket.onEnd = () => [...this.renewers].forEach((holder) => holder.renewSoon());
     const opened = async () => {
       const query = node.socket?.pendingQuery;
       if (query) {

@@ -1,4 +1,5 @@
 // What the Redis store needs from a way of reaching the server: TCP, HTTP or the user's client.
+import type { ChurningSet } from "../../base/churning.js";
 import { StoreError } from "../../base/errors.js";
 import { isInstance } from "../../base/realms.js";
 import type { Call, Renewer } from "../../base/store.js";
@@ -66,7 +67,7 @@ export interface Transport {
   /** Whether a connection leads to one fixed server, whose restart can be noticed. Sentinel and REST hide that. */
   readonly hasFixedServer?: boolean;
   /** The holders that it tells of each connection that has ended. */
-  readonly renewers?: Set<Renewer>;
+  readonly renewers?: ChurningSet<Renewer>;
   /** The subscriptions that it moves when its server may have changed. */
   readonly listeners?: Set<Listener>;
   /** How long a query of the self-check may go unanswered, in ms, if a gateway may ignore it. */
