@@ -57,6 +57,8 @@ mod readers;
 mod record;
 #[cfg(any(feature = "redis", feature = "admin", feature = "redis_leader", feature = "ticket"))]
 mod redis;
+#[cfg(feature = "redis")]
+mod redis_batch;
 #[cfg(any(feature = "postgres", feature = "redis"))]
 mod reservation;
 #[cfg(feature = "redis")]

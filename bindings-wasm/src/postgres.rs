@@ -14,7 +14,7 @@ use tenure_core::{
 use tenure_dialects::postgres::table_lock::{FIRST_PROBE_TIMEOUT, PROBE_TIMEOUT, Table};
 use tenure_dialects::{
     postgres::{
-        self, CHANNEL, SCHEMA, fence,
+        self, CHANNEL, SCHEMA, batches, fence,
         leader::{self, Kind},
         lease, permit, replication, reservation,
         settings::{QUERY, Settings, SettingsIssue},
@@ -41,6 +41,9 @@ type Micros = Duration;
 
 /// How long the server waits for a row that another session has locked.
 pub(crate) const ROW_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The same for a batch. It leaves its requests time to be sent alone.
+const BATCH_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A statement's parameter. A `bigint` is passed as text, which every client takes.
 pub(crate) enum SqlValue {
@@ -108,6 +111,38 @@ dialect! {
         let PostgresLock { lock, request, seniority } = question;
         let buffer = &mut reservation::Buffer::default();
         run(reservation::start(lock.as_bytes(), request, seniority, ROW_TIMEOUT, buffer), exchange)
+    }
+
+    /// Runs either acquires or releases as one statement. One without a reply must be sent alone.
+    fn postgres_batch(
+        requests: Vec<PostgresLock>,
+        exchange: Exchange<SqlStatement, SqlResponse>,
+    ) -> Result<Vec<Option<Reply>>, Stop> {
+        let mut rows = Vec::new();
+        let mut waiters = Vec::new();
+        let mut names = Vec::new();
+        for PostgresLock { lock, request, seniority } in &requests {
+            let lock = lock.as_bytes();
+            if let Request::Acquire { nonce, term, .. } = *request {
+                let row = batches::acquire(lock, nonce, term, names.len());
+                rows.extend_from_slice(&row.map_err(failed)?);
+                waiters.extend_from_slice(&batches::waiter(*seniority));
+                names.extend_from_slice(lock);
+            } else {
+                rows.extend_from_slice(&batches::release(lock, request.nonce()).map_err(failed)?);
+            }
+        }
+
+        let mut replies = Vec::new();
+        if waiters.is_empty() {
+            run(batches::release_many(rows.as_chunks().0, |reply| replies.push(reply)), exchange)?;
+        } else {
+            let acquires = rows.as_chunks().0;
+            let waiters = waiters.as_chunks().0;
+            let keep = |reply| replies.push(Some(reply));
+            run(batches::acquire_many(acquires, waiters, &names, BATCH_TIMEOUT, keep), exchange)?;
+        }
+        Ok(replies)
     }
 
     /// Runs a reader's request for a shared lock.

@@ -120,6 +120,7 @@ js_struct! {
         refusal_of_acquires: Option<String>,
         keeps_every_write: bool,
         cluster: bool,
+        is_single_server: bool,
     }
 }
 
@@ -317,6 +318,7 @@ dialect! {
             refusal_of_acquires: settings.refusal_of_acquires().map(|issue| issue.text().into()),
             keeps_every_write: settings.keeps_every_write(),
             cluster: settings.layout() == Layout::Cluster,
+            is_single_server: settings.is_single_server(),
         })
     }
 }
@@ -456,7 +458,7 @@ fn failed(error: DialectError) -> Stop {
 }
 
 /// Converts an argument of a command, which is always UTF-8 here.
-fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     certain(str::from_utf8(bytes).ok()).into()
 }
 
@@ -486,7 +488,7 @@ impl RedisKeyspace {
 }
 
 impl RedisAnswer {
-    fn borrowed(&self) -> Answer<'_> {
+    pub(crate) fn borrowed(&self) -> Answer<'_> {
         match (&self.error, &self.text) {
             (Some(line), _) => Answer::Error(line.as_bytes()),
             (None, Some(text)) => Answer::Text(text.as_bytes()),

@@ -19,8 +19,11 @@ export interface Reservable {
   reserve?(call: Call, seniority: Seniority, wait: CurrentWait): Promise<Reply>;
 }
 
-/** Stands for every caller that has not waited long. A store treats them all alike, so it can reuse their command. */
-const NEWCOMER: Seniority = { id: 0n, ageMs: 0, reserves: false };
+/**
+ * Stands for every caller that has not waited long. A store treats them all alike, so it can reuse their command. In a
+ * batch on PostgreSQL, the ID 0 would ignore reservations.
+ */
+const NEWCOMER: Seniority = { id: 1n, ageMs: 0, reserves: false };
 
 /** Sends an acquire with its caller's seniority. */
 export function acquireInTurn(store: Reservable, call: Call): Promise<Reply> {

@@ -114,8 +114,12 @@ pub fn release_many<K>(releases: &[Release], on_result: K) -> (ReleaseMany<K>, S
 where
     K: FnMut(Option<Reply>),
 {
-    let statement = Statement::new(RELEASE_MANY, [releases.as_flattened().into()]);
-    (ReleaseMany { count: releases.len(), on_result }, Step::Send(statement))
+    (ReleaseMany { count: releases.len(), on_result }, Step::Send(release_statement(releases)))
+}
+
+#[inline(never)] // Keeps the text near the statements whose parts it repeats, where it compresses.
+fn release_statement(releases: &[Release]) -> Statement<'_> {
+    Statement::new(RELEASE_MANY, [releases.as_flattened().into()])
 }
 
 /// The operation started by [`acquire_many`].

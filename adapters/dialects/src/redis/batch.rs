@@ -19,6 +19,13 @@ use super::{
 /// The most requests in a batch. The server runs one batch while the client prepares the next.
 pub const MOST: usize = 32;
 
+/// Returns the source of the script.
+#[must_use]
+#[inline(never)] // Keeps the text near the scripts whose parts it repeats, where it compresses.
+pub const fn source() -> &'static str {
+    Script::BATCH.source
+}
+
 /// Returns whether `request` can be part of a batch.
 #[must_use]
 pub fn accepts(lock: &[u8], request: RequestKind) -> bool {

@@ -2,7 +2,10 @@ import { derivedName } from "../../wasm/access.js";
 import { type Closable, closable } from "../../base/lifetime.js";
 import { wasm } from "../../wasm/module.js";
 import type { Call, Store } from "../../base/store.js";
+import type { Reply } from "../../base/vocabulary.js";
+import type { PostgresLock } from "../../generated/types.js";
 import { isOverload } from "../backlog.js";
+import { Batcher, type SendBatch } from "../batcher.js";
 import { toSight } from "../converse.js";
 import { holdersIn } from "../holders.js";
 import { type PermitBackend, openPermit } from "../permit.js";
@@ -17,6 +20,9 @@ import { wakeUpsOf } from "./wake-ups.js";
 
 /** How long the record of a period may wait for its row beside the renewals, in µs. Its caller then tries again. */
 const ROW_TIMEOUT = 500_000;
+
+/** The most requests in one statement. */
+const BATCH_CAPACITY = 64;
 
 /** A store in PostgreSQL's lease table. */
 export interface PostgresStore extends Store {
@@ -64,11 +70,19 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
     if (hadPassed) await database.prepareSpare({ signal });
   };
 
+  const sendBatch: SendBatch<PostgresLock, Reply> = (questions, call) =>
+    database.run("postgres_batch", questions, sender(call, call.request?.kind === "acquire"));
+  // Any other client may choose its connection by the caller's asynchronous context.
+  const batcher = database.isPool ? new Batcher(BATCH_CAPACITY, sendBatch) : undefined;
+  const send: Reservable["send"] = (call, request, seniority) => {
+    const question = { lock: call.lock, request, seniority };
+    const alone = () => database.run("postgres_lock", question, sender(call, request.kind === "acquire"));
+    return batcher?.run(question, call, (reply) => reply ?? alone()) ?? alone();
+  };
   const reservable: Reservable = {
     waiters,
     payload: (lock) => wasm().postgres_payload(lock),
-    send: (call, request, seniority) =>
-      database.run("postgres_lock", { lock: call.lock, request, seniority }, sender(call, request.kind === "acquire")),
+    send,
   };
 
   const profile = { waiting: waiters ? "pollAndWatch" : "poll", quantum: 1 } as const;
@@ -85,7 +99,10 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
       if (starts && !isPrepared()) await prepare(call);
       if (starts) waiters?.listen();
       if (starts && operation === "postgres_lock") return acquireInTurn(reservable, call);
-      const reply = database.run(operation, { lock, request }, sender(call, starts));
+      const reply =
+        operation === "postgres_lock"
+          ? send(call, request)
+          : database.run(operation, { lock, request }, sender(call, starts));
       return request.kind === "release" ? releasing(reply, () => [lock]) : reply;
     },
   });

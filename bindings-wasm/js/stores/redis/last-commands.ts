@@ -5,7 +5,7 @@ import type { RedisKeyspace, RedisLock, Seniority } from "../../generated/types.
 import type { Reply, Request } from "../../base/vocabulary.js";
 import type { Answer, Command } from "./transport.js";
 
-type Question = Omit<RedisLock, "keyspace">;
+export type Question = Omit<RedisLock, "keyspace">;
 
 interface Entry {
   name: string;
@@ -16,7 +16,7 @@ interface Entry {
 }
 
 /** The position of a script's first key, after `EVALSHA`, the hash and the number of keys. */
-const KEY_AT = 3;
+export const KEY_AT = 3;
 
 /** Matches every name that the dialect may refuse or change. */
 const UNUSUAL_NAME = /__tenure:|\p{Surrogate}/u;

@@ -8,6 +8,7 @@ import type { Leaders, Renewer } from "../../base/store.js";
 import type { Micros, Request } from "../../base/vocabulary.js";
 import type { Dialects, RedisKeyspace } from "../../generated/types.js";
 import { wasm } from "../../wasm/module.js";
+import type { Batcher } from "../batcher.js";
 import { firstMessage, run, toSight } from "../converse.js";
 import { kindOf, naming, networkError, permanent, withServerError } from "../failures.js";
 import { isReleaseInPage } from "../keepalive.js";
@@ -16,6 +17,7 @@ import { SelfCheck, type Warn, checkFailed } from "../self-check.js";
 import { SendWindow } from "../send-window.js";
 import { hasTimedOut } from "../timeouts.js";
 import { type Listener, Waiters } from "../waiters.js";
+import { type Batched, redisBatcher } from "./batches.js";
 import { Channels } from "./channels.js";
 import type { Choices } from "./choices.js";
 import { garbledError } from "./garbled.js";
@@ -64,6 +66,16 @@ interface RunOptions {
   converse?: typeof run;
 }
 
+/** An operation that is being run. */
+interface Job<Name extends Operation> {
+  operation: Name;
+  question: Question<Name>;
+  timeout: Timeout;
+  options: RunOptions;
+  /** How often it has moved to another connection. */
+  redirections: number;
+}
+
 interface ServerOptions {
   choices: Choices;
   /** Replaces `choices` before the first check, if they depend on the URL of a pool. */
@@ -110,6 +122,7 @@ export class RedisServer {
   readonly #restarts: Restarts;
   readonly #sendWindow = new SendWindow("Redis");
   readonly #findings = new WeakMap<Connection, RedisFindings>();
+  readonly #batchers = new WeakMap<Connection, Batcher<Question<"redis_lock">, Batched>>();
   readonly #hasRedisUrl: boolean;
   #chooseLater: ServerOptions["chooseLater"];
   #allowsEviction: boolean;
@@ -158,7 +171,7 @@ export class RedisServer {
     options: RunOptions,
   ): Promise<Dialects[Name]["result"]> {
     const send = () =>
-      this.#run(operation, question, timeout, options).catch((error: unknown) => {
+      this.#run({ operation, question, timeout, options, redirections: 0 }).catch((error: unknown) => {
         this.#sharedCheck?.expire();
         if (!hasTimedOut(timeout.signal)) throw error;
         this.waiters?.resubscribe();
@@ -169,74 +182,88 @@ export class RedisServer {
     return this.keyspace.cluster ? send() : this.#sendWindow.run(timeout, send);
   }
 
-  async #run<Name extends Operation>(
-    operation: Name,
-    question: Question<Name>,
-    timeout: Timeout,
-    { checked, ttl, value, filter, converse = run }: RunOptions,
-  ): Promise<Dialects[Name]["result"]> {
-    const { name } = question;
-    const request = operation === "redis_lock" ? (question as Question<"redis_lock">) : undefined;
-    const transport = this.#transport;
-    for (let redirections = 0; ; redirections++) {
-      const connecting = this.#connect(name, timeout);
-      const connection = "then" in connecting ? await connecting : connecting;
-      if (this.#mayHaveRestarted(connection)) this.#restarts.using(connection, timeout);
-      if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
-        await this.#ensure(connection, name, timeout).catch((error: unknown) => {
-          // A replaced connection is retired, so its replacement is checked next.
-          if (!connection.isReplaced || timeout.signal.aborted) throw error;
-        });
-        // A proxy may close the connection when it gets a query that it does not know.
-        if (connection.retired && redirections < MAX_REDIRECTIONS) continue;
-      }
-      if (ttl !== undefined) this.#refuseIfEvicting(connection);
-      const mustNotOverlap = ttl !== undefined && this.#mayHaveRestarted(connection);
-      if (mustNotOverlap) {
-        if (!this.#restarts.isChecked(connection)) await this.#restarts.ensure(connection, timeout);
-        if (!this.#findings.get(connection)?.keepsEveryWrite) this.#restarts.holdBack(connection, ttl);
-      }
-      // A page that is closed cannot send a second request, so its release brings the script along.
-      const withScript = isReleaseInPage(timeout);
-      const repeated = withScript ? undefined : request && this.#lastCommands.get(request);
-      // It takes as many microtasks as `send`, so that replies are judged in the order in which they arrived.
-      const repeat = async (command: Command) => await connection.send(command, timeout);
-      let last: Answer | undefined = withScript ? { error: "NOSCRIPT" } : repeated && (await repeat(repeated));
-      let sent = repeated;
-      const send = async (command: Command) => {
-        sent = command;
-        if (value !== undefined) command[command.length - 1] = value;
-        if (request && !last) this.#lastCommands.set(request, command);
-        last = await connection.send(command, timeout);
-        return filter ? filter(last) : last;
-      };
-      let result: Dialects[Name]["result"];
-      try {
-        const usual = repeated && (usualReply(request!.request, last!) as Dialects[Name]["result"] | undefined);
-        // A usual reply is awaited too, or it would be accepted before an earlier reply is found to be garbled.
-        result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
-        if (connection.isGarbled) throw garbledError();
-      } catch (error) {
-        if (sent && isGarbled(error, last)) connection.garbled?.(sent);
-        // Not even a refusal shows that this request was not executed.
-        if (last && connection.isGarbled) throw garbledError();
-        if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw withKeys(this.#explained(error, last), sent);
-        if (!transport.moved) {
-          throw permanent("invalid_address", "the server is a node of a cluster: pass a cluster client, or its URL");
-        }
-        if (redirections === MAX_REDIRECTIONS) throw this.#explained(error, last);
-        transport.moved(name, last.error);
-        continue;
-      }
-
-      // The client may have sent it again to a server that has restarted. A retry is checked, and gets the same grant.
-      if (mustNotOverlap && last?.repeated) throw reconnectedError();
-      // A second copy of a release finds the lease gone, which is no sign of a loss.
-      const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
-      if (!isRelease || !last?.repeated) return result;
-      const reply = { kind: "released" };
-      return (operation === "redis_permit" ? { reply } : reply) as typeof result;
+  /** Passes a request to a connection that is fit for it. */
+  async #run<Name extends Operation>(job: Job<Name>): Promise<Dialects[Name]["result"]> {
+    const { operation, question, timeout, options, redirections } = job;
+    const { checked, ttl } = options;
+    const connecting = this.#connect(question.name, timeout);
+    const connection = "then" in connecting ? await connecting : connecting;
+    if (this.#mayHaveRestarted(connection)) this.#restarts.using(connection, timeout);
+    if (checked && !connection.refusal && !this.#check.hasPassed(connection)) {
+      await this.#ensure(connection, question.name, timeout).catch((error: unknown) => {
+        // A replaced connection is retired, so its replacement is checked next.
+        if (!connection.isReplaced || timeout.signal.aborted) throw error;
+      });
+      // A proxy may close the connection when it gets a query that it does not know.
+      if (connection.retired && redirections < MAX_REDIRECTIONS) return this.#redirect(job);
     }
+    if (ttl !== undefined) this.#refuseIfEvicting(connection);
+    if (ttl !== undefined && this.#mayHaveRestarted(connection)) {
+      if (!this.#restarts.isChecked(connection)) await this.#restarts.ensure(connection, timeout);
+      if (!this.#findings.get(connection)?.keepsEveryWrite) this.#restarts.holdBack(connection, ttl);
+    }
+
+    const exchange = (batched?: Batched) => this.#exchange(connection, job, batched);
+    const batcher = operation === "redis_lock" ? this.#batchers.get(connection) : undefined;
+    return await (batcher?.run(question as Question<"redis_lock">, timeout, exchange) ?? exchange());
+  }
+
+  #redirect<Name extends Operation>(job: Job<Name>): Promise<Dialects[Name]["result"]> {
+    return this.#run({ ...job, redirections: job.redirections + 1 });
+  }
+
+  /** Sends a request's commands and reads their answers. With `batched`, the first has been answered. */
+  async #exchange<Name extends Operation>(
+    connection: Connection,
+    job: Job<Name>,
+    batched: Batched | undefined,
+  ): Promise<Dialects[Name]["result"]> {
+    const { operation, question, timeout } = job;
+    const { ttl, value, filter, converse = run } = job.options;
+    const request = operation === "redis_lock" ? (question as Question<"redis_lock">) : undefined;
+    // A page that is closed cannot send a second request, so its release brings the script along.
+    const withScript = !batched && isReleaseInPage(timeout);
+    const repeated = batched?.command ?? (withScript ? undefined : request && this.#lastCommands.get(request));
+    // It takes as many microtasks as `send`, so that replies are judged in the order in which they arrived.
+    const repeat = async (command: Command) => await connection.send(command, timeout);
+    let last: Answer | undefined = withScript
+      ? { error: "NOSCRIPT" }
+      : (batched ?? (repeated && (await repeat(repeated))));
+    let sent = repeated;
+    const send = async (command: Command) => {
+      sent = command;
+      if (value !== undefined) command[command.length - 1] = value;
+      if (request && !last) this.#lastCommands.set(request, command);
+      last = await connection.send(command, timeout);
+      return filter ? filter(last) : last;
+    };
+    let result: Dialects[Name]["result"];
+    try {
+      const usual = repeated && (usualReply(request!.request, last!) as Dialects[Name]["result"] | undefined);
+      // A usual reply is awaited too, or it would be accepted before an earlier reply is found to be garbled.
+      result = await (usual ?? converse(operation, this.#inKeyspace(question), send, last));
+      if (connection.isGarbled) throw garbledError();
+    } catch (error) {
+      if (sent && isGarbled(error, last)) connection.garbled?.(sent);
+      // Not even a refusal shows that this request was not executed.
+      if (last && connection.isGarbled) throw garbledError();
+      if (!last?.error?.startsWith("MOVED ") || connection.nodes) throw withKeys(this.#explained(error, last), sent);
+      if (!this.#transport.moved) {
+        throw permanent("invalid_address", "the server is a node of a cluster: pass a cluster client, or its URL");
+      }
+      if (job.redirections === MAX_REDIRECTIONS) throw this.#explained(error, last);
+      this.#transport.moved(question.name, last.error);
+      return this.#redirect(job);
+    }
+
+    if (!last?.repeated) return result;
+    // The client may have sent it again to a server that has restarted. A retry is checked, and gets the same grant.
+    if (ttl !== undefined && this.#mayHaveRestarted(connection)) throw reconnectedError();
+    // A second copy of a release finds the lease gone, which is no sign of a loss.
+    const isRelease = (question as { request?: { kind: string } }).request?.kind === "release";
+    if (!isRelease) return result;
+    const reply = { kind: "released" };
+    return (operation === "redis_permit" ? { reply } : reply) as typeof result;
   }
 
   /** Returns a connection to each server that may have keys. */
@@ -364,6 +391,7 @@ export class RedisServer {
       const findings = await find(signal);
       this.#findings.set(connection, findings);
       this.#restarts.saw(connection, this.runId);
+      if (findings.isSingleServer) this.#startBatches(connection);
       return findings;
     };
     try {
@@ -375,6 +403,20 @@ export class RedisServer {
       if (!timeout.signal.aborted) connection.rejected?.();
       throw error;
     }
+  }
+
+  /** A fair queue has scripts of its own. A REST gateway, which does not pipeline, may hide several shards. */
+  #startBatches(connection: Connection): void {
+    if (this.keyspace.client !== undefined || !connection.garbled || this.#batchers.has(connection)) return;
+    const commandOf = (question: Question<"redis_lock">) =>
+      this.#lastCommands.get(question) ?? this.#buildCommand(question);
+    this.#batchers.set(connection, redisBatcher(connection, this.keyspace, commandOf, this.explain.bind(this)));
+  }
+
+  #buildCommand(question: Question<"redis_lock">): Command | undefined {
+    const command = this.#firstCommand("redis_lock", question);
+    if (command) this.#lastCommands.set(question, command);
+    return command;
   }
 
   async #applyLateChoices(choose: () => Promise<Choices>): Promise<void> {
@@ -441,6 +483,7 @@ export class RedisServer {
       refusalOfAcquires: found.find((one) => one.refusalOfAcquires)?.refusalOfAcquires,
       keepsEveryWrite: false,
       cluster: true,
+      isSingleServer: false,
       isComplete: found.length === nodes.length,
     };
   }

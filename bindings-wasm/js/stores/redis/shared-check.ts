@@ -14,6 +14,8 @@ const CAPACITY = 64;
 export interface RedisFindings extends Findings {
   /** A cluster has other keys, so a store that missed this would use another token counter. */
   cluster: boolean;
+  /** Whether all keys are known to be on one server, which batches need. */
+  isSingleServer: boolean;
   /** Why no lease may start on the server, although other requests may be sent. */
   refusalOfAcquires?: string | undefined;
   /** Whether a restart loses no grant. */

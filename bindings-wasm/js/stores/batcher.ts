@@ -1,0 +1,127 @@
+// Collects the acquires and releases of one turn of the event loop, for a store that can send many as one.
+import { ChurningMap } from "../base/churning.js";
+import { StoreError } from "../base/errors.js";
+import { type Caller, PendingCall } from "../base/pending-call.js";
+import type { Request } from "../base/vocabulary.js";
+import { IN_WORKER } from "../runtime/workers.js";
+import type { Sendable } from "./backlog.js";
+import { BatchCall } from "./batch-call.js";
+
+/** Sends requests of one kind. Where its result has no element, that request was not executed. @internal */
+export type SendBatch<Question, Result> = (
+  questions: Question[],
+  call: Sendable,
+) => Promise<readonly (Result | undefined)[]>;
+
+interface Member<Question, Result> {
+  readonly question: Question;
+  readonly call: Sendable;
+  readonly finish: (result?: Result) => void;
+  readonly fail: (error: unknown) => void;
+}
+
+/**
+ * The function as it was at load time, which a test's fake timers do not stop. In a Worker, each HTTP request must do its
+ * own I/O, and nothing tells which of them a call belongs to. A page has no `setImmediate`. So neither has batches.
+ */
+const atEndOfTurn = IN_WORKER || !globalThis.process?.versions?.node ? undefined : globalThis.setImmediate;
+
+/**
+ * A request that finds no other in progress is sent at once. The others wait for the end of the turn, and never for a
+ * reply. Acquires and releases have separate batches, so that a lock is free between two of its holders.
+ * @internal
+ */
+export class Batcher<Question extends { request: Request }, Result extends object> {
+  readonly #capacity: number;
+  readonly #send: SendBatch<Question, Result>;
+  readonly #acquires: Member<Question, Result>[] = [];
+  readonly #releases: Member<Question, Result>[] = [];
+  /** The collected acquires that have not ended, by their driver. */
+  readonly #acquiring = new ChurningMap<Caller, Promise<unknown>>();
+  #inProgress = 0;
+  #isDue = false;
+
+  constructor(capacity: number, send: SendBatch<Question, Result>) {
+    this.#capacity = capacity;
+    this.#send = send;
+  }
+
+  /** `finish` gets the request's part of a batch's result. Without one, it must send the request alone. */
+  run<T>(question: Question, call: Sendable, finish: (result?: Result) => T | Promise<T>): Promise<T> {
+    const { kind } = question.request;
+    const isAcquire = kind === "acquire";
+    // Only a driver stops waiting by itself, if a batch outlasts its call.
+    const driver = PendingCall.callerOf(call);
+    if (!atEndOfTurn || !driver || !(isAcquire || kind === "release")) return Promise.resolve(finish());
+
+    // A release must not overtake its acquire, which may be sent late, on another connection, or once more alone.
+    const earlier = this.#acquiring.get(driver);
+    if (earlier && !isAcquire) {
+      const retry = () => this.run(question, call, finish);
+      return earlier.then(retry, retry);
+    }
+
+    const isAlone = this.#inProgress === 0;
+    const running = isAlone ? Promise.resolve(finish()) : this.#collect(question, call, finish);
+    // A driver repeats an acquire that has timed out, although its batch may go on.
+    const attempts = earlier ? Promise.allSettled([earlier, running]) : running;
+    if (isAcquire && !isAlone) this.#acquiring.set(driver, attempts);
+
+    this.#inProgress++;
+    const ended = () => {
+      this.#inProgress--;
+      if (this.#acquiring.get(driver) === attempts) this.#acquiring.delete(driver);
+    };
+    attempts.then(ended, ended);
+    return running;
+  }
+
+  #collect<T>(question: Question, call: Sendable, finish: (result?: Result) => T | Promise<T>): Promise<T> {
+    return new Promise((resolve, fail) => {
+      const members = question.request.kind === "acquire" ? this.#acquires : this.#releases;
+      members.push({ question, call, finish: (result) => resolve(finish(result)), fail });
+      if (members.length === this.#capacity) return this.#flush();
+      if (this.#isDue) return;
+
+      this.#isDue = true;
+      atEndOfTurn!(() => {
+        this.#isDue = false;
+        this.#flush();
+      });
+    });
+  }
+
+  /** Releases go first, because a try that follows one expects the lock to be free. */
+  #flush(): void {
+    for (const collected of [this.#releases, this.#acquires]) {
+      const members = collected.splice(0);
+      if (members.length > 1) void this.#sendBatch(members);
+      else members[0]?.finish();
+    }
+  }
+
+  /** A result reaches even a member that has timed out, so that its driver releases a late grant. */
+  async #sendBatch(members: Member<Question, Result>[]): Promise<void> {
+    const questions = members.map(({ question }) => question);
+    const batch = new BatchCall(
+      members.map(({ call }) => call),
+      questions[0]!.request,
+    );
+    let results: readonly (Result | undefined)[] = [];
+    let failure: unknown;
+    try {
+      results = await this.#send(questions, batch);
+    } catch (error) {
+      failure = error;
+    }
+    batch.end();
+
+    // The cause of a refusal may be a single request, so each is then sent alone.
+    const mayHaveRun = failure && !(failure instanceof StoreError && failure.failure.kind !== "unknown");
+    members.forEach(({ call, finish, fail }, index) => {
+      const result = results[index];
+      if (result || !(mayHaveRun || batch.aborted.has(call))) finish(result);
+      else fail(failure ?? call.signal.reason);
+    });
+  }
+}
