@@ -5,7 +5,7 @@ import { LockManager, postgres, redis } from "tenure";
 
 import { deferred, quiet } from "./behaviour/helpers.mjs";
 
-/** Nothing expires, is renewed or times out in a test, unless the test causes it. */
+/** No lease with it expires or is renewed in a test. */
 const TTL = 600_000;
 
 let count = 0;
@@ -46,14 +46,15 @@ class Traffic {
   }
 }
 
-/** Returns a manager whose connection is checked, and whose server has the scripts. */
+/** Returns a manager whose server is checked and has the scripts. `failedLocks` shows failures that a retry has hidden. */
 async function warmedUp(t, store, traffic, disconnect) {
-  const locks = new LockManager(store, { ttl: TTL, onError() {} });
+  const failedLocks = new Set();
+  const locks = new LockManager(store, { ttl: TTL, onError: (_, { lock }) => failedLocks.add(lock) });
   t.after(() => store.close().then(disconnect));
 
   for (const size of [1, 3]) await releaseEach(await acquireEach(locks, newNames(size)));
   traffic.sent.length = 0;
-  return { locks, store, traffic };
+  return { locks, store, traffic, failedLocks };
 }
 
 function scriptOf(name, [, keyCount, ...rest]) {

@@ -95,9 +95,9 @@ for (const [server, open] of Object.entries(SITES)) {
       const { locks, store, traffic } = await open(t);
       const gate = traffic.holdNextBatch();
       const renewals = [];
-      const noteRenewal = async ({ request }, send) => {
-        const reply = await send();
-        if (request.kind === "renew") renewals.push(reply.kind);
+      const noteRenewal = ({ request }, send) => {
+        const reply = send();
+        if (request.kind === "renew") renewals.push(reply);
         return reply;
       };
       const holder = managerAround(store, noteRenewal, 12_000);
@@ -109,7 +109,7 @@ for (const [server, open] of Object.entries(SITES)) {
       await gate.reached;
       caller.abort();
       await until(() => renewals.length >= 2);
-      assert.deepEqual(renewals.slice(0, 2), ["renewed", "renewed"]);
+      for (const renewal of renewals.slice(0, 2)) assert.equal((await renewal).kind, "renewed");
 
       gate.open();
       await cancelled;
@@ -173,7 +173,7 @@ for (const [server, open] of Object.entries(SITES)) {
 
 describe("only Redis", () => {
   test("a key of another type fails only its own request", async (t) => {
-    const { locks, traffic } = await SITES.Redis(t);
+    const { locks, traffic, failedLocks } = await SITES.Redis(t);
     const names = newNames(4);
     await redisServer.cli("hset", names[2], "field", "value");
 
@@ -184,22 +184,26 @@ describe("only Redis", () => {
     );
     assert.match(results[2].reason.cause.message, /WRONGTYPE/);
     assert.deepEqual(summary(traffic.batches), ["acquire 3"]);
+    assert.deepEqual([...failedLocks], [names[2]]);
   });
 
   test("after NOSCRIPT the requests go alone, and the next batch runs", async (t) => {
-    const { locks, traffic } = await SITES.Redis(t);
+    const { locks, traffic, failedLocks } = await SITES.Redis(t);
     await redisServer.cli("script", "flush");
     await cycle(locks);
 
     traffic.sent.length = 0;
     await cycle(locks);
     assert.deepEqual(summary(traffic.sent), ["acquire 1", "acquire 4", "other 1", "release 4"]);
+    assert.deepEqual([...failedLocks], []);
   });
 
   test("a key that the user may not touch fails only its own request", async (t) => {
     const commands = "+evalsha +eval +get +set +incr +pttl +pexpire +del +publish +subscribe +unsubscribe +time +info";
     await redisServer.cli(...`acl setuser app on >secret &__tenure:* ~lock:* ~__tenure:* ${commands}`.split(" "));
-    const { locks, traffic } = await onRedis(t, redisServer.url, { client: { username: "app", password: "secret" } });
+    const { locks, traffic, failedLocks } = await onRedis(t, redisServer.url, {
+      client: { username: "app", password: "secret" },
+    });
 
     const results = await Promise.allSettled(tryEach(locks, [...newNames(2), "forbidden", ...newNames(1)]));
     assert.deepEqual(
@@ -211,6 +215,7 @@ describe("only Redis", () => {
     traffic.sent.length = 0;
     await cycle(locks);
     assert.deepEqual(summary(traffic.sent), ["acquire 1", "acquire 4", "other 1", "release 4"]);
+    assert.deepEqual([...failedLocks], ["forbidden"]);
   });
 
   test("a server that does not show that it is a single one gets no batch", async (t) => {
@@ -277,7 +282,7 @@ describe("only Redis", () => {
 
 describe("only PostgreSQL", () => {
   test("a row with the last token fails only its own request", async (t) => {
-    const { locks, pool, traffic } = await SITES.PostgreSQL(t);
+    const { locks, pool, traffic, failedLocks } = await SITES.PostgreSQL(t);
     const names = newNames(4);
     await cycle(locks, [names[2]]);
     await pool.query("UPDATE tenure_v1_lease SET token = 9223372036854775807 WHERE name = $1", [names[2]]);
@@ -289,10 +294,11 @@ describe("only PostgreSQL", () => {
     );
     assert.equal(results[2].reason.cause.code, "22003");
     assert.deepEqual(summary(traffic.batches), ["acquire 3"]);
+    assert.deepEqual([...failedLocks], [names[2]]);
   });
 
   test("a row that another session has locked delays only its own release", async (t) => {
-    const { locks } = await SITES.PostgreSQL(t);
+    const { locks, traffic } = await SITES.PostgreSQL(t);
     const leases = await acquireEach(locks, newNames(4));
     const session = await connectTo(t, postgresServer.url);
     await session.query("BEGIN");
@@ -300,6 +306,7 @@ describe("only PostgreSQL", () => {
 
     const releases = leases.map((lease) => lease.release());
     assert.deepEqual(await Promise.all(releases.slice(0, 3)), [true, true, true]);
+    assert.deepEqual(summary(traffic.batches), ["acquire 3", "release 3"]);
     await session.query("COMMIT");
     await releases[3];
     await until(async () => (await tryEach(locks, [leases[3].name])[0])?.release());

@@ -239,22 +239,22 @@ async function holdMany(t, total, store, count, sent) {
   const locks = new LockManager(store, strict);
   t.after(() => locks.close());
   await locks.request("first", () => {});
-  const before = await sent();
   const groups = [];
   for (let first = 0; first < total; first += GROUP) {
     groups.push(await Promise.all(Array.from({ length: GROUP }, (_, at) => locks.acquire(`many ${first + at}`))));
   }
 
+  const before = await sent();
   for (const renewals of [1, 2, 3]) {
     await pass();
-    await until(async () => (await sent()) - before >= (1 + renewals) * total + MAX_RECORDS, 120);
+    await until(async () => (await sent()) - before >= renewals * total + MAX_RECORDS, 120);
     await until(async () => (await count()) === MAX_RECORDS);
   }
 
   for (const group of groups) await Promise.all(group.map((lease) => lease.release()));
   await until(async () => (await count()) === 0);
-  // Without records, it takes an acquire, three renewals and a release for each.
-  const ratio = ((await sent()) - before) / (5 * total);
+  // Without records or batches, it takes three renewals and a release for each.
+  const ratio = ((await sent()) - before) / (4 * total);
   t.diagnostic(`${ratio} times the requests`);
   assert.ok(ratio <= 1.5, `${ratio} times the requests`);
 }
