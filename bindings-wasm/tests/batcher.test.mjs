@@ -1,7 +1,8 @@
-// When requests are collected and when a batch ends, without a server or real time.
+// When requests are collected and when a batch ends, without a server.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { sleep } from "./behaviour/helpers.mjs";
 import { inner } from "./inner.mjs";
 
 const { Batcher } = await inner("stores/batcher");
@@ -81,15 +82,22 @@ test("a batch that was sent outlasts all but its last caller, and delivers a lat
   await assert.rejects(second.result, /timed out/);
 });
 
-test("a batch that may have run is not sent again", async () => {
-  const { ask, batches, alone } = setUp();
-  const [, ...batched] = [ask("release"), ask("release"), ask("release")];
-  await nextTurn();
+for (const [kind, what] of Object.entries({
+  unknown: "may have run",
+  notSent: "has waited long in vain",
+})) {
+  test(`a batch that ${what} is not sent again`, async () => {
+    const { ask, batches, alone } = setUp();
+    const [, ...batched] = [ask("release"), ask("release"), ask("release")];
+    const failures = batched.map(({ result }) => assert.rejects(result, /no reply/));
+    await sleep(200);
 
-  batches[0].reject(new StoreError({ kind: "unknown" }, "the connection ended"));
-  await Promise.all(batched.map(({ result }) => assert.rejects(result, /the connection ended/)));
-  assert.equal(alone.length, 1);
-});
+    batches[0].reject(new StoreError({ kind }, "no reply"));
+    await nextTurn();
+    assert.equal(alone.length, 1);
+    await Promise.all(failures);
+  });
+}
 
 test("a release waits for every attempt of its acquire, also for one that is repeated alone", async () => {
   const { ask, batches, alone } = setUp();

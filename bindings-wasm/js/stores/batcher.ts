@@ -3,6 +3,7 @@ import { ChurningMap } from "../base/churning.js";
 import { StoreError } from "../base/errors.js";
 import { type Caller, PendingCall } from "../base/pending-call.js";
 import type { Request } from "../base/vocabulary.js";
+import { clock } from "../runtime/clock.js";
 import { IN_WORKER } from "../runtime/workers.js";
 import type { Sendable } from "./backlog.js";
 import { BatchCall } from "./batch-call.js";
@@ -19,6 +20,12 @@ interface Member<Question, Result> {
   readonly finish: (result?: Result) => void;
   readonly fail: (error: unknown) => void;
 }
+
+/**
+ * If a batch is not sent after this long, its requests fail, and their drivers repeat them. Sent alone, they would pass
+ * for new ones, which an overloaded store serves first although their callers are about to give up. In µs.
+ */
+const LONG_WAIT = 100_000;
 
 /**
  * The function as it was at load time, which a test's fake timers do not stop. In a Worker, each HTTP request must do its
@@ -107,6 +114,7 @@ export class Batcher<Question extends { request: Request }, Result extends objec
       members.map(({ call }) => call),
       questions[0]!.request,
     );
+    const began = clock.now();
     let results: readonly (Result | undefined)[] = [];
     let failure: unknown;
     try {
@@ -116,11 +124,12 @@ export class Batcher<Question extends { request: Request }, Result extends objec
     }
     batch.end();
 
-    // The cause of a refusal may be a single request, so each is then sent alone.
-    const mayHaveRun = failure && !(failure instanceof StoreError && failure.failure.kind !== "unknown");
+    // A single request may have caused a refusal or a withdrawal, so the others are then sent alone.
+    const kind = failure instanceof StoreError ? failure.failure.kind : "unknown";
+    const mayGoAlone = !failure || kind === "refused" || (kind === "notSent" && clock.now() - began < LONG_WAIT);
     members.forEach(({ call, finish, fail }, index) => {
       const result = results[index];
-      if (result || !(mayHaveRun || batch.aborted.has(call))) finish(result);
+      if (result || (mayGoAlone && !batch.aborted.has(call))) finish(result);
       else fail(failure ?? call.signal.reason);
     });
   }

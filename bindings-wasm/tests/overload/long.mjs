@@ -6,7 +6,7 @@ import pg from "pg";
 import postgresJs from "postgres";
 import { LockManager, etcd, postgres, redis } from "tenure";
 
-import { quiet, sleep } from "../behaviour/helpers.mjs";
+import { intercepted, quiet, sleep } from "../behaviour/helpers.mjs";
 import { linkTo } from "../link.mjs";
 import { startEtcd, startPostgres, startRedis } from "../servers.mjs";
 
@@ -39,8 +39,15 @@ async function farPool(t) {
   return pool;
 }
 
-/** Returns how many locks a second the callers get if each waits for its last one. */
-async function capacityOf(locks) {
+/**
+ * Returns how many locks a second the callers get if each waits for its last one. Unlike the load, they would move in
+ * step and fill batches, so their calls are copied, which keeps them out of those.
+ */
+async function capacityOf(store) {
+  const locks = new LockManager(
+    intercepted(store, (_, send) => send()),
+    quiet,
+  );
   const started = performance.now();
   let served = 0;
   const caller = async () => {
@@ -77,9 +84,10 @@ for (const [factor, timeout] of [
     const pool = await farPool(t);
     let connections = 0;
     pool.on("connect", () => connections++);
-    const locks = new LockManager(postgres(pool, quiet), { ...quiet, onError() {} });
+    const store = postgres(pool, quiet);
+    const locks = new LockManager(store, { ...quiet, onError() {} });
     const lease = await locks.acquire(newName());
-    const capacity = await capacityOf(locks);
+    const capacity = await capacityOf(store);
 
     const { served, errors } = await offer(locks, factor * capacity, timeout);
     const share = served.reduce((sum, count) => sum + count) / ((capacity * PERIODS * PERIOD) / 1_000);
