@@ -17,7 +17,8 @@ if (!postgresUrl) throw new Error("usage: node bench-busy.mjs REDIS_URL POSTGRES
 
 const TTL = 30_000;
 const DELAY_MS = 0.5;
-const WARM_UP_ROUNDS = 4;
+/** The JIT compiler needs tens of thousands of pairs. */
+const WARM_UP_ROUNDS = 15;
 const ROUNDS = 11;
 const ROUND_MS = 300;
 const POOL_SIZE = 16;
