@@ -13,17 +13,18 @@ const nextTurn = () => new Promise(setImmediate);
 const newDriver = () => ({ timeUntil: () => 1e9 });
 
 /** Each batch and each request that goes alone stays unanswered until the test settles it. */
-function setUp(capacity = 32) {
+function setUp({ capacity = 32, keepsOrder = false, kindOfBatcher = Batcher } = {}) {
   const batches = [];
   const alone = [];
   const record = (list, fields) => {
     list.push({ ...fields, ...Promise.withResolvers() });
     return list.at(-1).promise;
   };
-  const batcher = new Batcher(capacity, (questions, call) => record(batches, { questions, call }));
+  const send = (questions, call) => record(batches, { questions, call });
+  const batcher = new kindOfBatcher({ capacity, keepsOrder }, send);
 
   const ask = (kind, driver = newDriver()) => {
-    const request = { kind };
+    const request = { kind, nonce: 1n };
     const call = new PendingCall(driver, request, Infinity);
     return { call, result: batcher.run({ request }, call, (result) => result ?? record(alone, { kind })) };
   };
@@ -56,7 +57,7 @@ test("a renewal is sent at once beside collected requests", () => {
 });
 
 test("a full batch is sent at once, and the rest without waiting for a reply", async () => {
-  const { ask, batches } = setUp(3);
+  const { ask, batches } = setUp({ capacity: 3 });
   for (let count = 0; count < 6; count++) ask("acquire");
   assert.equal(batches.length, 1);
 
@@ -118,4 +119,44 @@ test("a release waits for every attempt of its acquire, also for one that is rep
   alone[2].resolve({});
   for (let turn = 0; turn < 3; turn++) await nextTurn();
   assert.deepEqual(sentAlone(), ["acquire", "acquire", "release"]);
+});
+
+test("in an ordered store, a release follows its acquire at once, which is then never repeated", async () => {
+  const { ask, batches, alone } = setUp({ keepsOrder: true });
+  const driver = newDriver();
+  const [, cancelled] = [newDriver(), driver, newDriver()].map((one) => ask("acquire", one));
+  const sentAlone = () => alone.slice(1).map(({ kind }) => kind);
+
+  ask("release", driver);
+  assert.equal(batches.length, 1);
+  assert.deepEqual(sentAlone(), ["release"]);
+
+  batches[0].resolve([]);
+  await assert.rejects(cancelled.result, /cancelled/);
+  assert.deepEqual(sentAlone(), ["release", "acquire"]);
+});
+
+test("collected releases go before collected acquires", async () => {
+  const { ask, batches } = setUp();
+  for (const kind of ["acquire", "acquire", "acquire", "release", "release"]) ask(kind);
+  await nextTurn();
+  assert.deepEqual(
+    batches.map(({ call }) => call.request.kind),
+    ["release", "acquire"],
+  );
+});
+
+test("requests are sent although the package was loaded under fake timers", async (t) => {
+  const fake = t.mock.method(globalThis, "setImmediate", () => {});
+  const underFakeTimers = await inner("stores/batcher.js?fake=");
+  fake.mock.restore();
+
+  const { ask, batches, alone } = setUp({ kindOfBatcher: underFakeTimers.Batcher });
+  for (let count = 0; count < 3; count++) ask("acquire");
+  await nextTurn();
+  assert.equal(batches.length, 0);
+
+  alone[0].resolve({});
+  await nextTurn();
+  assert.equal(batches.length, 1);
 });

@@ -81,9 +81,9 @@ for (const [server, open] of Object.entries(SITES)) {
 
       traffic.sent.length = 0;
       caller.abort();
-      // A release that did not wait would be sent before these have their replies.
+      // A release that did not wait would be sent before these have their replies. Redis's one connection keeps the order.
       await cycle(other.locks);
-      assert.deepEqual(traffic.sent, []);
+      assert.deepEqual(summary(traffic.sent), server === "Redis" ? ["other 1"] : []);
 
       gate.open();
       await cancelled;
@@ -127,9 +127,11 @@ for (const [server, open] of Object.entries(SITES)) {
       const tasks = names.flatMap((name) => Array.from({ length: 4 }, () => work(name)));
       await until(() => traffic.batches.length > 0);
 
-      for (let turn = 0; turn < 5; turn++) await other.locks.request(names[1], () => {});
+      const tokens = [];
+      for (let turn = 0; turn < 5; turn++) tokens.push(await other.locks.request(names[1], ({ token }) => token));
       isOver = true;
       await Promise.all(tasks);
+      assert.equal(new Set(tokens).size, 5);
     });
 
     test("a newcomer in a batch leaves a reserved lock to its waiter", async (t) => {
@@ -166,7 +168,17 @@ for (const [server, open] of Object.entries(SITES)) {
 
       resumed.resolve();
       await Promise.all([waiting, ...arriving]);
-      if (!mayHaveExpired) assert.equal(kind, "busy");
+      if (mayHaveExpired) t.skip("the reservation may have expired");
+      else assert.equal(kind, "busy");
+    });
+
+    test("one name twice in a batch has one holder", async (t) => {
+      const { store, traffic } = await open(t);
+      const [first, name] = newNames(2);
+      const leases = await Promise.all([first, name, name].flatMap((one) => tryEach(new LockManager(store), [one])));
+      assert.deepEqual(summary(traffic.batches), ["acquire 2"]);
+      assert.equal(leases.slice(1).filter(Boolean).length, 1);
+      await releaseEach(leases.filter(Boolean));
     });
   });
 }
@@ -267,6 +279,26 @@ describe("only Redis", () => {
     });
   }
 
+  test("closing leaves no lock of a batch that the server answers late", async () => {
+    const server = await startRedis();
+    const store = redis(server.url, quiet);
+    const locks = new LockManager(store, { ttl: 600_000, onError() {} });
+    await cycle(locks);
+    await cycle(locks);
+    const pid = Number(/process_id:(\d+)/.exec(await server.cli("info", "server"))[1]);
+    await server.cli("config", "resetstat");
+
+    process.kill(pid, "SIGSTOP");
+    const waits = Promise.allSettled(newNames(4).map((name) => locks.acquire(name)));
+    await new Promise(setImmediate);
+    await store.close();
+    process.kill(pid, "SIGCONT");
+    await waits;
+
+    await until(async () => (await server.cli("info", "commandstats")).includes("cmdstat_evalsha"));
+    await until(async () => (await server.cli("keys", "lock:*")) === "");
+  });
+
   test("the built-in client sends batches", async (t) => {
     const server = await startRedis();
     const locks = new LockManager(redis(server.url, quiet));
@@ -310,6 +342,21 @@ describe("only PostgreSQL", () => {
     await session.query("COMMIT");
     await releases[3];
     await until(async () => (await tryEach(locks, [leases[3].name])[0])?.release());
+  });
+
+  test("a row that another session has locked delays only its own acquire", async (t) => {
+    const { locks, traffic } = await SITES.PostgreSQL(t);
+    const names = newNames(4);
+    await cycle(locks, [names[3]]);
+    const session = await connectTo(t, postgresServer.url);
+    await session.query("BEGIN");
+    await session.query("SELECT FROM tenure_v1_lease WHERE name = $1 FOR UPDATE", [names[3]]);
+
+    const acquires = names.map((name) => locks.acquire(name));
+    await Promise.all(acquires.slice(0, 3));
+    assert.deepEqual(summary(traffic.batches), ["acquire 3"]);
+    await session.query("COMMIT");
+    assert.deepEqual(await releaseEach(await Promise.all(acquires)), Array(4).fill(true));
   });
 
   test("a caller that leaves a batch before it has a connection is never sent", async (t) => {

@@ -3,6 +3,8 @@
 //! This replaces the `wasm-bindgen` command, which would have to be installed in the exact version
 //! of the library.
 
+use std::collections::HashSet;
+
 use anyhow::{Result, bail};
 use wasm_bindgen_cli_support::{Bindgen, Output};
 
@@ -23,19 +25,24 @@ fn main() -> Result<()> {
         .remove_producers_section(true)
         .generate_output()?;
     output.wasm_mut().customs.remove_raw("target_features");
-    shorten_imports(&mut output);
+    shorten_imports(&mut output)?;
     output.emit(folder)
 }
 
 /// Removes the hash from the name of each import, as `glue.mjs` does in the glue. Hashes do not
-/// compress, and the names differ without them.
-fn shorten_imports(output: &mut Output) {
+/// compress.
+fn shorten_imports(output: &mut Output) -> Result<()> {
+    let mut names = HashSet::new();
     for import in output.wasm_mut().imports.iter_mut() {
         let hashed = import.name.strip_prefix("__wbg_").and_then(|name| name.rsplit_once('_'));
         if let Some((name, _hash)) = hashed {
             import.name = name.into();
         }
+        if !names.insert(import.name.clone()) {
+            bail!("two imports are named {}: rename one", import.name);
+        }
     }
+    Ok(())
 }
 
 /// Marks reference types as unused in the section `target_features`, where the precompiled

@@ -14,6 +14,13 @@ export type SendBatch<Question, Result> = (
   call: Sendable,
 ) => Promise<readonly (Result | undefined)[]>;
 
+interface BatcherOptions {
+  /** The most requests in a batch. */
+  capacity: number;
+  /** Whether the store executes requests in the order in which they are sent. */
+  keepsOrder: boolean;
+}
+
 interface Member<Question, Result> {
   readonly question: Question;
   readonly call: Sendable;
@@ -34,22 +41,26 @@ const LONG_WAIT = 100_000;
 const atEndOfTurn = IN_WORKER || !globalThis.process?.versions?.node ? undefined : globalThis.setImmediate;
 
 /**
- * A request that finds no other in progress is sent at once. The others wait for the end of the turn, and never for a
+ * A request that finds no other in progress is sent at once. The others wait for the end of the turn, and not for a
  * reply. Acquires and releases have separate batches, so that a lock is free between two of its holders.
  * @internal
  */
 export class Batcher<Question extends { request: Request }, Result extends object> {
   readonly #capacity: number;
+  readonly #keepsOrder: boolean;
   readonly #send: SendBatch<Question, Result>;
   readonly #acquires: Member<Question, Result>[] = [];
   readonly #releases: Member<Question, Result>[] = [];
   /** The collected acquires that have not ended, by their driver. */
   readonly #acquiring = new ChurningMap<Caller, Promise<unknown>>();
+  /** The release that a driver has sent behind such an acquire. */
+  readonly #early = new WeakMap<Caller, Request>();
   #inProgress = 0;
   #isDue = false;
 
-  constructor(capacity: number, send: SendBatch<Question, Result>) {
+  constructor({ capacity, keepsOrder }: BatcherOptions, send: SendBatch<Question, Result>) {
     this.#capacity = capacity;
+    this.#keepsOrder = keepsOrder;
     this.#send = send;
   }
 
@@ -63,6 +74,12 @@ export class Batcher<Question extends { request: Request }, Result extends objec
 
     // A release must not overtake its acquire, which may be sent late, on another connection, or once more alone.
     const earlier = this.#acquiring.get(driver);
+    if (earlier && !isAcquire && this.#keepsOrder) {
+      // It does not wait for the reply, because the store may be closed before that.
+      this.#early.set(driver, question.request);
+      this.#flush();
+      return Promise.resolve(finish());
+    }
     if (earlier && !isAcquire) {
       const retry = () => this.run(question, call, finish);
       return earlier.then(retry, retry);
@@ -78,9 +95,21 @@ export class Batcher<Question extends { request: Request }, Result extends objec
     const ended = () => {
       this.#inProgress--;
       if (this.#acquiring.get(driver) === attempts) this.#acquiring.delete(driver);
+      // Under fake timers, the turn may never end.
+      const isOnlyCollected = this.#inProgress === this.#acquires.length + this.#releases.length;
+      if (isOnlyCollected) this.#flush();
     };
     attempts.then(ended, ended);
     return running;
+  }
+
+  /** Releases go first, because a try that follows one expects the lock to be free. */
+  #flush(): void {
+    for (const collected of [this.#releases, this.#acquires]) {
+      const members = collected.splice(0);
+      if (members.length > 1) void this.#sendBatch(members);
+      else members[0]?.finish();
+    }
   }
 
   #collect<T>(question: Question, call: Sendable, finish: (result?: Result) => T | Promise<T>): Promise<T> {
@@ -96,15 +125,6 @@ export class Batcher<Question extends { request: Request }, Result extends objec
         this.#flush();
       });
     });
-  }
-
-  /** Releases go first, because a try that follows one expects the lock to be free. */
-  #flush(): void {
-    for (const collected of [this.#releases, this.#acquires]) {
-      const members = collected.splice(0);
-      if (members.length > 1) void this.#sendBatch(members);
-      else members[0]?.finish();
-    }
   }
 
   /** A result reaches even a member that has timed out, so that its driver releases a late grant. */
@@ -127,10 +147,21 @@ export class Batcher<Question extends { request: Request }, Result extends objec
     // A single request may have caused a refusal or a withdrawal, so the others are then sent alone.
     const kind = failure instanceof StoreError ? failure.failure.kind : "unknown";
     const mayGoAlone = !failure || kind === "refused" || (kind === "notSent" && clock.now() - began < LONG_WAIT);
-    members.forEach(({ call, finish, fail }, index) => {
+    members.forEach(({ question, call, finish, fail }, index) => {
       const result = results[index];
-      if (result || (mayGoAlone && !batch.aborted.has(call))) finish(result);
-      else fail(failure ?? call.signal.reason);
+      if (result) finish(result);
+      else if (!mayGoAlone || batch.aborted.has(call)) fail(failure ?? call.signal.reason);
+      else if (this.#wasReleased(question.request, call)) fail(cancelledError());
+      else finish();
     });
   }
+
+  #wasReleased(request: Request, call: Sendable): boolean {
+    const release = this.#early.get(PendingCall.callerOf(call)!);
+    return request.kind === "acquire" && release?.nonce === request.nonce;
+  }
+}
+
+function cancelledError(): StoreError {
+  return new StoreError({ kind: "notSent" }, "the acquire was cancelled");
 }

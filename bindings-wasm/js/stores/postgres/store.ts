@@ -16,6 +16,7 @@ import { type PostgresClient, databaseOf } from "./database.js";
 import { postgresHolders } from "./holders.js";
 import type { PostgresJs } from "./postgres-js.js";
 import { connectTimeoutOf, timeoutWarning } from "./timeouts.js";
+import { isPgPool } from "./pool.js";
 import { wakeUpsOf } from "./wake-ups.js";
 
 /** How long the record of a period may wait for its row beside the renewals, in µs. Its caller then tries again. */
@@ -73,7 +74,7 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const sendBatch: SendBatch<PostgresLock, Reply> = (questions, call) =>
     database.run("postgres_batch", questions, sender(call, call.request?.kind === "acquire"));
   // Any other client may choose its connection by the caller's asynchronous context.
-  const batcher = database.isPool ? new Batcher(BATCH_CAPACITY, sendBatch) : undefined;
+  const batcher = isPgPool(client) ? new Batcher({ capacity: BATCH_CAPACITY, keepsOrder: false }, sendBatch) : undefined;
   const send: Reservable["send"] = (call, request, seniority) => {
     const question = { lock: call.lock, request, seniority };
     const alone = () => database.run("postgres_lock", question, sender(call, request.kind === "acquire"));

@@ -52,7 +52,7 @@ export function redisBatcher(
     if (error) isEnabled = false;
   }
 
-  return new Batcher<Question, Batched>(CAPACITY, async (questions, timeout) => {
+  return new Batcher<Question, Batched>({ capacity: CAPACITY, keepsOrder: true }, async (questions, timeout) => {
     const command = isEnabled && pack(questions);
     if (!command) return [];
 
