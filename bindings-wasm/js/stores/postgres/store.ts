@@ -74,7 +74,9 @@ export function postgres(client: PostgresClient | PostgresJs, options: StoreOpti
   const sendBatch: SendBatch<PostgresLock, Reply> = (questions, call) =>
     database.run("postgres_batch", questions, sender(call, call.request?.kind === "acquire"));
   // Any other client may choose its connection by the caller's asynchronous context.
-  const batcher = isPgPool(client) ? new Batcher({ capacity: BATCH_CAPACITY, keepsOrder: false }, sendBatch) : undefined;
+  const batcher = isPgPool(client)
+    ? new Batcher({ capacity: BATCH_CAPACITY, keepsOrder: false }, sendBatch)
+    : undefined;
   const send: Reservable["send"] = (call, request, seniority) => {
     const question = { lock: call.lock, request, seniority };
     const alone = () => database.run("postgres_lock", question, sender(call, request.kind === "acquire"));
