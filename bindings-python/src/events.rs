@@ -32,6 +32,11 @@ pub(crate) fn log_debug_events(details: bool, requests: bool) {
     REQUESTS.store(requests, Ordering::Relaxed);
 }
 
+#[pyfunction]
+pub(crate) fn has_unlogged_events() -> bool {
+    current().is_some_and(|queue| queue.has_unlogged.load(Ordering::Acquire))
+}
+
 /// The events of one process. Its memory is never freed.
 #[pyclass(frozen, module = "tenure._native")]
 pub(crate) struct EventQueue(&'static Queue);
@@ -41,6 +46,8 @@ struct Queue {
     /// The records, and the number of those that did not fit.
     records: Mutex<(Vec<Record>, usize)>,
     added: Notify,
+    /// Whether there are records here, or in Python's hands. It changes under their mutex.
+    has_unlogged: AtomicBool,
 }
 
 #[pymethods]
@@ -75,6 +82,17 @@ impl EventQueue {
         }
         records
     }
+
+    /// Reports that all records that were taken have been logged.
+    fn mark_logged(&self) {
+        let (records, _) = &*locked(&self.0.records);
+        self.0.has_unlogged.store(!records.is_empty(), Ordering::Release);
+    }
+}
+
+fn current() -> Option<&'static Queue> {
+    // SAFETY: the pointer is null, or comes from a `&'static Queue`.
+    unsafe { CURRENT.load(Ordering::Acquire).as_ref() }
 }
 
 fn is_wanted(level: Level, target: &str) -> bool {
@@ -85,8 +103,7 @@ fn is_wanted(level: Level, target: &str) -> bool {
 }
 
 fn enqueue(event: events::Record) {
-    // SAFETY: the pointer is null, or comes from a `&'static Queue`.
-    let Some(queue) = (unsafe { CURRENT.load(Ordering::Acquire).as_ref() }) else { return };
+    let Some(queue) = current() else { return };
     let (records, dropped) = &mut *locked(&queue.records);
     if records.len() < CAPACITY {
         let ends_request = event.target == events::REQUEST;
@@ -94,6 +111,7 @@ fn enqueue(event: events::Record) {
     } else {
         *dropped += 1;
     }
+    queue.has_unlogged.store(true, Ordering::Release);
     queue.added.notify_one();
 }
 

@@ -10,9 +10,11 @@ mod election;
 mod error;
 mod events;
 mod fenced;
+mod frames;
 mod lease;
 mod lock;
 mod mailbox;
+mod nesting;
 mod operation;
 mod settings;
 mod store;
@@ -28,14 +30,16 @@ mod _native {
 
     #[pymodule_export]
     use crate::{
-        block::{Slot, SlotGuard},
+        block::{Block, Guard},
         connector::Connector,
         election::{Election, Observer},
-        events::{EventQueue, log_debug_events},
+        events::{EventQueue, has_unlogged_events, log_debug_events},
         fenced::{FencedCall, FencedPlace, FencedQueue, FencedTurn},
+        frames::{awaits_instruction, begins_with_statement, is_resumable, place_of},
         lease::Lease,
         lock::Lock,
         mailbox::Mailbox,
+        nesting::enclosing_leases,
         operation::Operation,
         settings::{Period, Settings},
         store::{Store, connect, init, schema, slot_name},
@@ -48,11 +52,11 @@ mod _native {
     const VERSION: &str = env!("CARGO_PKG_VERSION");
 
     #[pymodule_init]
-    fn declare_private_sqlite(_module: &Bound<'_, PyModule>) -> PyResult<()> {
+    fn prepare(module: &Bound<'_, PyModule>) -> PyResult<()> {
         // The module exports none of SQLite's symbols, so `sqlite3` uses another copy.
         #[cfg(all(unix, feature = "sqlite"))]
         tenure::sqlite::declare_private_copy();
-        Ok(())
+        crate::frames::init(module.py())
     }
 
     #[pyfunction]

@@ -22,7 +22,7 @@ pub(crate) enum Target {
 pub(crate) struct Lock {
     target: Target,
     /// The names, escaped for messages.
-    name: String,
+    name: Arc<str>,
     members: Arc<[LockName]>,
     #[pyo3(get)]
     ttl: f64,
@@ -42,7 +42,7 @@ impl Lock {
         let config = locks.first().map(|lock| lock.config());
         Self {
             // `Error::about` adds the outer quotes.
-            name: names.join("', '"),
+            name: names.join("', '").into(),
             members: locks.iter().map(|lock| lock.name().clone()).collect(),
             ttl: config.map_or(0.0, |config| config.ttl().as_secs_f64()),
             attempt_timeout: config.map_or(0.0, |config| config.attempt_timeout().as_secs_f64()),
@@ -56,7 +56,7 @@ impl Lock {
 impl Lock {
     fn acquire(&self, timeout: Option<f64>) -> Operation {
         let timeout = timeout.map(duration);
-        let name = self.name.clone();
+        let name = Arc::clone(&self.name);
         let members = Arc::clone(&self.members);
         let Self { ttl, attempt_timeout, .. } = *self;
         match &self.target {

@@ -25,6 +25,10 @@ pub(crate) struct Settings {
 #[pymethods]
 impl Settings {
     #[new]
+    #[pyo3(signature = (
+        *, ttl=None, grace=None, at_most=None, attempt_timeout=None, drift_ppm=None, identify=None,
+        label=None,
+    ))]
     fn new(
         ttl: Option<f64>,
         grace: Option<f64>,
@@ -40,6 +44,7 @@ impl Settings {
             (LockBuilder::at_most, at_most),
             (LockBuilder::attempt_timeout, attempt_timeout),
         ];
+        let identify = identify.or_else(|| label.is_some().then_some(true));
         Self { durations, drift_ppm, identify, label }
     }
 }

@@ -43,28 +43,20 @@ class Settings:
     __slots__ = ("at_most", "blocking_timeout", "native", "on_lost", "on_stopping", "timeout")
 
     def __init__(self, options: Options) -> None:
-        for key in options:
-            if key not in Options.__annotations__:
-                known = ", ".join(Options.__annotations__)
+        given: dict[str, Any] = {}
+        for key, value in options.items():
+            if key not in _CHECKS:
+                known = ", ".join(_CHECKS)
                 raise TypeError(f"unexpected keyword argument {key!r}; the options are {known}")
-        label = options.get("label")
-        if label is not None and not isinstance(label, str):
-            raise TypeError(f"label must be str, not {type(label).__name__}")
-        on_lost, on_stopping = options.get("on_lost"), options.get("on_stopping")
-        self.timeout = wait_limit(options.get("blocking", True), options.get("timeout"))
-        self.blocking_timeout = self.timeout if options.get("blocking", True) else None
-        self.on_lost = None if on_lost is None else callback("on_lost", on_lost)
-        self.on_stopping = None if on_stopping is None else callback("on_stopping", on_stopping)
-        self.at_most = seconds("at_most", options.get("at_most"))
-        self.native = _native.Settings(
-            seconds("ttl", options.get("ttl")),
-            seconds("grace", options.get("grace")),
-            self.at_most,
-            seconds("attempt_timeout", options.get("attempt_timeout")),
-            _drift_ppm(options.get("drift_ppm")),
-            _identify(options.get("identify"), label),
-            label,
-        )
+            given[key] = None if value is None else _CHECKS[key](key, value)
+
+        blocking = given.pop("blocking", True)
+        self.timeout = wait_limit(blocking, given.pop("timeout", None))
+        self.blocking_timeout = self.timeout if blocking else None
+        self.on_lost: Callable[[Any], object] | None = given.pop("on_lost", None)
+        self.on_stopping: Callable[[Any], object] | None = given.pop("on_stopping", None)
+        self.at_most: float | None = given.get("at_most")
+        self.native = _native.Settings(**given)
 
     def wait_limit(self, blocking: bool | None, timeout: Duration | None) -> float | None:
         """Return the limit for an acquire with these arguments."""
@@ -73,7 +65,7 @@ class Settings:
             return self.timeout
         if timeout is None and blocking:
             return self.blocking_timeout
-        return wait_limit(blocking is None or blocking, timeout)
+        return wait_limit(blocking is None or blocking, seconds("timeout", timeout))
 
 
 def seconds(argument: str, value: Duration | None) -> float | None:
@@ -89,22 +81,23 @@ def seconds(argument: str, value: Duration | None) -> float | None:
     return float(value)
 
 
-def _drift_ppm(value: int | None) -> int | None:
+def _parts_per_million(argument: str, value: object) -> int:
     """Check the type of a drift bound. The native module refuses one that is too large."""
-    if value is None:
-        return None
     if isinstance(value, bool) or not isinstance(value, Integral):
-        raise TypeError(f"drift_ppm must be a whole number of parts per million, not {value!r}")
+        raise TypeError(f"{argument} must be a whole number of parts per million, not {value!r}")
     if value < 0:
-        raise InvalidArgument(f"drift_ppm must be zero or more, not {value}")
+        raise InvalidArgument(f"{argument} must be zero or more, not {value}")
     return min(int(value), _MAX_U32)
 
 
-def _identify(identify: bool | None, label: str | None) -> bool | None:
-    """Return whether to record the holder at once, or `None` for the default."""
-    if identify is not None:
-        return bool(identify)
-    return None if label is None else True
+def _text(argument: str, value: object) -> str:
+    if not isinstance(value, str):
+        raise TypeError(f"{argument} must be str, not {type(value).__name__}")
+    return value
+
+
+def _truth(argument: str, value: object) -> bool:
+    return bool(value)
 
 
 def check_blocking(blocking: bool | None) -> None:
@@ -113,9 +106,8 @@ def check_blocking(blocking: bool | None) -> None:
         raise TypeError(f"blocking must be a bool, not {blocking!r}; for a limit, pass timeout=")
 
 
-def wait_limit(blocking: bool, timeout: Duration | None) -> float | None:
+def wait_limit(blocking: bool, limit: float | None) -> float | None:
     """Return how many seconds an acquire may wait, or `None` for no limit."""
-    limit = seconds("timeout", timeout)
     if blocking:
         return limit
     if limit:
@@ -179,3 +171,19 @@ def accepts(signature: inspect.Signature, *arguments: object) -> bool:
     except TypeError:
         return False
     return True
+
+
+# For each option, the function that checks and converts a value other than `None`.
+_CHECKS: dict[str, Callable[[str, Any], Any]] = {
+    "ttl": seconds,
+    "timeout": seconds,
+    "blocking": _truth,
+    "grace": seconds,
+    "at_most": seconds,
+    "attempt_timeout": seconds,
+    "drift_ppm": _parts_per_million,
+    "identify": _truth,
+    "label": _text,
+    "on_lost": callback,
+    "on_stopping": callback,
+}

@@ -9,20 +9,12 @@ from __future__ import annotations
 
 import functools
 import sys
-import weakref
 from collections.abc import Callable
-from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, NamedTuple, Optional
+from types import FrameType, MethodType, TracebackType
+from typing import TYPE_CHECKING, NamedTuple, Optional, cast
 
-from . import _native
-from ._frames import (
-    Place,
-    begins_with_statement,
-    current_owner,
-    is_resumable,
-    place_of,
-    receiver_of,
-)
+from ._frames import Place, current_owner, receiver_of
+from ._native import Block, Guard, begins_with_statement, is_resumable, place_of
 
 
 class Caller(NamedTuple):
@@ -37,44 +29,21 @@ class Caller(NamedTuple):
         return [ours is not None and ours == theirs for ours, theirs in zip(self, other)]
 
 
-class Block:
-    """One entry into a context manager."""
-
-    def __init__(self, caller: Caller, *, is_statement: bool = False) -> None:
-        self.caller = caller
-        self.is_statement = is_statement
-        self.slot = _native.Slot()
-        # The `__exit__` that belongs to it.
-        self.exit: Callable[[], object] = lambda: None
-        # Where the exit must put the statement's guard, if the lease outlasts the block.
-        self.guards: list[object] | None = None
-
-    @property
-    def is_loose(self) -> bool:
-        """Whether only a call by hand can end it."""
-        return not self.is_statement and self.exit() is None
+def caller_of(block: Block, owner: object) -> Caller:
+    """Return the caller of `block`. If it is a statement's, `owner` runs the statement."""
+    if block.statement is None:
+        return cast(Caller, block.caller)
+    place, can_resume = block.statement
+    return _caller_at(place, can_resume, None, owner)
 
 
-# The block of the `__exit__` that a frame has just looked up, and the instruction that did so.
-# An item goes when that function does.
-_pending: dict[Place, tuple[Block, int, object]] = {}
+def _caller(frame: FrameType) -> Caller:
+    return _caller_at(place_of(frame), is_resumable(frame), receiver_of(frame), current_owner())
 
 
-def _caller(frame: FrameType, *, is_statement: bool = False) -> Caller:
-    owner = current_owner()
+def _caller_at(place: Place, can_resume: bool, receiver: int | None, owner: object) -> Caller:
     # The frame of a plain function may be gone by the exit, and one of another thread have its ID.
-    place = place_of(frame) if is_resumable(frame) else (place_of(frame), owner)
-    return Caller(None if is_statement else receiver_of(frame), place, owner)
-
-
-def _block_entered_by(frame: FrameType) -> Block:
-    if pending := _pending.pop(place_of(frame), None):
-        block, looked_up_at, _ = pending
-        # A statement never calls an `__exit__` that was looked up by hand.
-        belongs = block.is_statement or not begins_with_statement(frame, back=3)
-        if belongs and looked_up_at <= frame.f_lasti:
-            return block
-    return Block(_caller(frame))
+    return Caller(receiver, place if can_resume else (place, owner), owner)
 
 
 class _Enter:
@@ -83,11 +52,11 @@ class _Enter:
     def __init__(self, *, is_async: bool) -> None:
         def __enter__(self: BlockManager) -> object:
             frame = sys._getframe(1)
-            return self._enter(_block_entered_by(frame), frame)
+            return self._enter(Block.entered_by(frame) or Block(_caller(frame)), frame)
 
         async def __aenter__(self: BlockManager) -> object:
             frame = sys._getframe(1)
-            return await self._enter_async(_block_entered_by(frame), frame)
+            return await self._enter_async(Block.entered_by(frame) or Block(_caller(frame)), frame)
 
         self.is_async = is_async
         self.function = __aenter__ if is_async else __enter__
@@ -97,7 +66,7 @@ class _Enter:
             return self.function
         frame = sys._getframe(1)
         if begins_with_statement(frame):
-            return functools.partial(self.function, manager)
+            return MethodType(self.function, manager)
         caller = _caller(frame)
 
         def enter() -> object:
@@ -117,22 +86,50 @@ class _Exit:
 
     def __get__(self, manager: BlockManager | None, _: object = None) -> object:
         frame = sys._getframe(1)
-        is_statement = begins_with_statement(frame)
-        block = Block(_caller(frame, is_statement=is_statement), is_statement=is_statement)
         # A statement drops its `__exit__` however it ends, even if a signal handler keeps it from
         # making the call. An `ExitStack` that is dropped says nothing about the work.
-        guard = _native.SlotGuard(block.slot) if is_statement else None
-        function = _async_exit(block, guard) if self.is_async else _exit(block)
-        if manager is not None:
-            function = functools.partial(function, manager)
-            # A traceback can keep the variables of a frame, but not this attribute.
-            vars(function)["guard"] = guard
-        if is_statement or manager is None:
-            place = place_of(frame)
-            block.exit = weakref.ref(function)
-            cleanup = weakref.ref(function, functools.partial(_pending.pop, place))
-            _pending[place] = block, frame.f_lasti, cleanup
+        if manager is None or (guard := Guard.of_statement(frame)) is None:
+            return self._by_hand(manager, frame)
+        if self.is_async:
+            return functools.partial(_leave_async_statement, manager, guard)
+
+        function = functools.partial(_leave_statement, manager, guard.block)
+        # A traceback can keep the variables of a frame, but not this attribute.
+        function.guard = guard  # type: ignore[attr-defined]
         return function
+
+    def _by_hand(self, manager: BlockManager | None, frame: FrameType) -> object:
+        block = Block(_caller(frame))
+        function = _async_exit(block) if self.is_async else _exit(block)
+        if manager is not None:
+            return functools.partial(function, manager)
+
+        vars(function)["guard"] = Guard(block, frame)
+        return function
+
+
+def _leave_statement(
+    manager: BlockManager,
+    block: Block,
+    kind: type[BaseException] | None,
+    error: BaseException | None,
+    traceback: TracebackType | None,
+) -> None:
+    manager._exit(block, kind, error)
+
+
+async def _leave_async_statement(
+    manager: BlockManager,
+    guard: Guard,
+    kind: type[BaseException] | None,
+    error: BaseException | None,
+    traceback: TracebackType | None,
+) -> None:
+    # The statement drops its function before it awaits the call, which must keep the guard.
+    try:
+        await manager._exit_async(guard.block, kind, error)
+    finally:
+        guard.end()
 
 
 def _exit(block: Block) -> Callable[..., object]:
@@ -142,30 +139,19 @@ def _exit(block: Block) -> Callable[..., object]:
         error: Optional[BaseException],
         traceback: Optional[TracebackType],
     ) -> None:
-        try:
-            self._exit(block, kind, error)
-        finally:
-            if block.guards is not None:
-                block.guards.append(getattr(block.exit(), "guard", None))
+        self._exit(block, kind, error)
 
     return __exit__
 
 
-def _async_exit(block: Block, guard: _native.SlotGuard | None) -> Callable[..., object]:
+def _async_exit(block: Block) -> Callable[..., object]:
     async def __aexit__(
         self: BlockManager,
         kind: Optional[type[BaseException]],
         error: Optional[BaseException],
         traceback: Optional[TracebackType],
     ) -> None:
-        # The statement drops this function before it awaits the call, which must keep the guard.
-        try:
-            await self._exit_async(block, kind, error)
-        finally:
-            if block.guards is not None:
-                block.guards.append(guard)
-            elif guard is not None:
-                block.slot.close()
+        await self._exit_async(block, kind, error)
 
     return __aexit__
 

@@ -28,15 +28,26 @@ class Identity(NamedTuple):
     scope: Optional[str]
 
 
+class Description(NamedTuple):
+    """What the locks of a connected store need to know about it."""
+
+    identity: Identity
+    # Whether its locks last as long as a connection.
+    has_sessions: bool
+
+
 class Connection:
     """The native store, or the address at which to connect to it."""
+
+    # It is called at each use, and after each grant, before the holder gets the lease.
+    on_use: Callable[[], None] | None = None
 
     def __init__(self, address: str, native: _native.Store | None = None) -> None:
         self.native = native
         self.address = address
         self._is_lazy = native is None
         self._closed = False
-        self._has_sessions: bool | None = None
+        self._description: Description | None = None
         # It resolves relative paths now, because the working directory may change.
         self._template = _native.Connector(address)
         # By process ID, because a child cannot complete its parent's attempt.
@@ -77,19 +88,15 @@ class Connection:
         except TenureError as error:
             raise as_attribute_error(error) from None
 
-    @property
-    def identity(self) -> Identity:
-        return Identity((self.stand_in() or self).address, self.get().scope)
-
-    @property
-    def has_sessions(self) -> bool:
-        """Whether the store's locks last as long as a connection."""
+    def describe(self) -> Description:
         if stand_in := self.stand_in():
-            return stand_in.has_sessions
-        if self._has_sessions is None:
-            (_, tenancy, *_), _ = self.get().guarantees()
-            self._has_sessions = tenancy == "session"
-        return self._has_sessions
+            return stand_in.describe()
+        if self._description is None:
+            store = self.get()
+            (_, tenancy, *_), _ = store.guarantees()
+            identity = Identity(self.address, store.scope)
+            self._description = Description(identity, has_sessions=tenancy == "session")
+        return self._description
 
     def _connector(self) -> _native.Connector:
         connector = self._connectors.setdefault(os.getpid(), copy.copy(self._template))
@@ -99,41 +106,39 @@ class Connection:
 
 
 class StandIn(Connection):
-    """The store of one side of an exploration, which that side also gets for each lazy store.
+    """The store of one side of an exploration, which that side also gets for each lazy store."""
 
-    `on_use` is called at each use. That includes the `identity` that a lock reads after a grant,
-    before its holder gets the lease.
-    """
+    on_use: Callable[[], None]
 
     def __init__(self, address: str, native: _native.Store, on_use: Callable[[], None]) -> None:
         super().__init__(address, native)
-        self._on_use = on_use
+        self.on_use = on_use
         # What the objects of lazy stores have built from it.
         self.derived: WeakKeyDictionary[Derived[Any], Any] = WeakKeyDictionary()
 
     def get(self) -> _native.Store:
-        self._on_use()
+        self.on_use()
         return super().get()
 
 
 class Derived(Generic[T]):
-    """A native object that is built from the store as soon as that is connected."""
+    """An object that is built from a connection as soon as that is connected."""
 
-    def __init__(self, connection: Connection, build: Callable[[_native.Store], T]) -> None:
+    def __init__(self, connection: Connection, build: Callable[[Connection], T]) -> None:
         self.connection = connection
         self._build = build
-        native = None if connection.stand_in() else connection.native
-        self._value = None if native is None else build(native)
+        is_connected = connection.native is not None and not connection.stand_in()
+        self._value = build(connection) if is_connected else None
 
     def get(self) -> T:
         if stand_in := self.connection.stand_in():
             if self not in stand_in.derived:
-                stand_in.derived[self] = self._build(stand_in.get())
+                stand_in.derived[self] = self._build(stand_in)
             value: T = stand_in.derived[self]
             return value
 
         if self._value is None:
-            self._value = self._build(self.connection.get())
+            self._value = self._build(self.connection)
         return self._value
 
     async def get_async(self) -> T:

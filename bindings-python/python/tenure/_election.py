@@ -10,9 +10,10 @@ from . import _native
 from ._arguments import Name, Settings, decode, encode
 from ._connection import Derived
 from ._lease import Leadership
-from ._lock import Lock, Target
-from ._nesting import Claim
+from ._lock import Lock
 from ._process import request, request_async
+from ._target import Target
+from ._wanted import Claim
 
 
 @dataclass(frozen=True)

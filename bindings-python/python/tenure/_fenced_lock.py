@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from . import _native
 from ._arguments import Settings
-from ._blocks import Block, BlockManager
+from ._blocks import BlockManager
 from ._cancelling import TimeLimitCanceller
 from ._errors import LeaseLost
 from ._fenced import Transaction, complete, warn_after_commit
 from ._frames import current_task, iterated_generator
 from ._holds import Holds
 from ._lease import BaseLease
-from ._nesting import forget
+from ._native import Block
 from ._process import log
 from ._quoting import quoted
 
@@ -139,7 +139,6 @@ class FencedLockBlock(BlockManager):
             failure = await self._try_release(lease)
         finally:
             lease._begin_release()  # The release may have been interrupted before it began.
-            forget(lease._places)
 
         if error is not None:
             lease._report_loss(error)

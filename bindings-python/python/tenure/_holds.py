@@ -2,28 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Generic, NamedTuple, Optional, TypeVar
+from collections.abc import Sequence
+from typing import Generic, Optional, TypeVar
 
-from ._blocks import Block, Caller
+from ._blocks import Caller, caller_of
 from ._frames import current_owner
 from ._lease import BaseLease
+from ._native import Block
 
 L = TypeVar("L", bound=BaseLease)
 
-
-class Exit(NamedTuple):
-    """What the exit of a block has to do."""
-
-    # The lease to end, or `None` if that is not known yet.
-    lease: Optional[BaseLease]
-    # Other leases that the block may have had, if it is left by hand.
-    doubtful: list[BaseLease]
-
-    def report_doubtful_loss(self, error: BaseException | None) -> None:
-        """A loss must reach its block, so it reaches each that it could belong to."""
-        for lease in self.doubtful:
-            lease._loss = lease._loss or lease._native.loss()
-            lease._report_loss(error)
+Exit = tuple[Optional[BaseLease], Sequence[BaseLease]]
+"""The lease that an exit must end, if that is known yet, and others that its block may have had."""
 
 
 class Holds(Generic[L]):
@@ -37,7 +27,7 @@ class Holds(Generic[L]):
         self._prune_at = 0
 
     def add(self, lease: L, block: Block | None) -> None:
-        if len(self._leases) >= self._prune_at:
+        if len(self._leases) > self._prune_at:
             for key, (other, _) in self._leases.copy().items():
                 if _has_ended(key, other):
                     self._leases.pop(key, None)
@@ -53,25 +43,30 @@ class Holds(Generic[L]):
     def leave(self, block: Block) -> Exit:
         """Remove `block`."""
         held = self._leases.pop(block, None)
-        left = Exit(held[0], []) if held else self._leave_by_hand(block.caller)
-        # Once every block that an unmatched exit could mean has been left, none is working.
+        left = (held[0], ()) if held else self._leave_by_hand(block)
+        if self._unmatched:
+            self._release_unmatched()
+        return left
+
+    def _release_unmatched(self) -> None:
+        """Once every block that an unmatched exit could mean has been left, none is working."""
         unmatched = self._unmatched.copy()
-        if unmatched and not any(each.is_loose for each, _ in self._blocks()):
+        if not any(each.is_loose for each, _ in self._blocks()):
             for each in unmatched:
                 each._begin_release()
                 self._unmatched.discard(each)
-        return left
 
-    def _leave_by_hand(self, caller: Caller) -> Exit:
+    def _leave_by_hand(self, leaving: Block) -> Exit:
         owner = current_owner()
+        caller = caller_of(leaving, owner)
         # A thread or task with a block of its own does not call on behalf of another.
-        has_own = any(block.caller.owner == its == owner for block, its in self._blocks())
+        has_own = any(caller_of(block, its).owner == its == owner for block, its in self._blocks())
         if has_own and caller.owner != owner:
             caller = Caller(None, None, owner)
         while True:
             ranks = {
-                block: (*block.caller.likeness(caller), its_owner == owner, block.is_loose)
-                for block, its_owner in self._blocks()
+                block: (*caller_of(block, its).likeness(caller), its == owner, block.is_loose)
+                for block, its in self._blocks()
             }
             best = max(ranks.values(), default=())
             candidates = [block for block, rank in ranks.items() if rank == best]
@@ -81,21 +76,21 @@ class Holds(Generic[L]):
                 break
         # The blocks of one frame, thread or task are nested.
         if any(best[1:-1]):
-            return Exit(held[0], [])
+            return held[0], ()
         if len(candidates) == 1:
-            return Exit(held[0], [*self._unmatched.copy()])
+            return held[0], [*self._unmatched.copy()]
 
         self._unmatched.add(held[0])
         leases = self._leases.copy()
         others = [leases[block][0] for block in candidates if block in leases]
-        return Exit(None, [*self._unmatched.copy(), *others])
+        return None, [*self._unmatched.copy(), *others]
 
     def _blocks(self) -> list[tuple[Block, object]]:
         """Return the open blocks and their owners."""
         holds = self._leases.copy().items()
-        return [(key, it[1]) for key, it in holds if isinstance(key, Block) and not key.slot.closed]
+        return [(key, it[1]) for key, it in holds if isinstance(key, Block) and not key.closed]
 
 
 def _has_ended(key: object, lease: BaseLease) -> bool:
-    """A block outlasts a release inside it. Its slot is closed if it ends without an exit."""
-    return key.slot.closed if isinstance(key, Block) else lease._released
+    """A block outlasts a release inside it. It is closed if it ends without an exit."""
+    return key.closed if isinstance(key, Block) else lease._released

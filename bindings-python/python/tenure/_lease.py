@@ -9,19 +9,20 @@ import sys
 from collections.abc import Callable, Iterator
 from datetime import datetime
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Any, Optional, cast
 
 from . import _native
 from ._arguments import Callback, Duration, Name, callback, decode, encode, seconds
-from ._blocks import Block, BlockManager
+from ._blocks import BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, Unsupported, lease_lost
 from ._fenced import FencedBlock, Holder, LeaseState, Transaction
-from ._frames import Place, can_await_while_closing, current_task, iterated_generator
+from ._frames import can_await_while_closing, current_task, iterated_generator
 from ._keeping import Use
-from ._nesting import Claim, forget, note_block
+from ._native import Block
 from ._process import completing, expect_callback, flush_events, log, report_failure
 from ._quoting import quoted
+from ._target import Prepared
 from ._threads import start_thread
 from ._ticket import Ticket
 from ._time import utc
@@ -47,19 +48,21 @@ class BaseLease(BlockManager):
 
     # It is set by the first call of `fenced`.
     _fenced: LeaseState | None = None
+    # The exception that was being handled when a helper, such as an `ExitStack`, entered the block.
+    _handled_at_entry: BaseException | None = None
 
-    def __init__(self, native: _native.Lease) -> None:
+    def __init__(self, native: _native.Lease, target: Prepared, use: Use) -> None:
         self._native = native
+        self._wanted = target.wanted
+        # Whether the lock has a period that is recorded after the job.
+        self._records_success = target.native.records_success
         # Why the lease had been lost at the time of its release.
         self._loss: tuple[str, str] | None = None
-        # The store's identity, and what the lock asked for.
-        self._origin: tuple[object, Claim] = None, Claim(())
         # It is `None` once the lease has ended.
-        self._use: Use | None = None
+        self._use: Use | None = use
         # Whether it ended inside a transaction, which releases it.
         self._is_kept = False
         self._block: Block | None = None
-        self._places: list[Place] = []
         self._canceller: Canceller | None = None
 
     @property
@@ -175,7 +178,7 @@ class BaseLease(BlockManager):
         """
         if self._leave_to_transactions():
             return True
-        release = self._begin_release()
+        release = self._release_now()
         answered = release is not None and wait(release, self._native.attempt_timeout)
         flush_events(_FLUSH_TIMEOUT)
         return release is not None and answered and self._finish_release(release)
@@ -184,7 +187,7 @@ class BaseLease(BlockManager):
         """Like `release`, for asyncio. The release goes on if the task is cancelled."""
         if self._leave_to_transactions():
             return True
-        release = self._begin_release()
+        release = self._release_now()
         answered = release is not None and await wait_async(release, self._native.attempt_timeout)
         flush_events(0)
         return release is not None and answered and self._finish_release(release)
@@ -234,10 +237,10 @@ class BaseLease(BlockManager):
     def _enter(self, block: Block, frame: FrameType | None, *, cancels: bool = False) -> Self:
         if self._block is not None and not self._released:
             raise RuntimeError("the lease already belongs to a block, which will release it")
-        if self._is_kept:  # The block's slot would release it.
+        if self._is_kept:  # The block's guard would release it.
             self.check()
         try:
-            block.slot.fill(self._native)
+            block.fill(self._native)
             self.check()
             self._open(block, frame, cancels=cancels)
         except BaseException:
@@ -251,8 +254,10 @@ class BaseLease(BlockManager):
     def _open(self, block: Block, frame: FrameType | None, *, cancels: bool) -> None:
         """Make this the lease of `block`, which `frame` is entering."""
         self._block = block
-        if block.is_statement and frame is not None:
-            self._places = note_block(*self._origin, self._native, lambda: self._released, frame)
+        if frame is not None:
+            block.enclose(frame, self._wanted)
+        if self._records_success and not block.is_statement:
+            self._handled_at_entry = sys.exc_info()[1]
         if cancels and (task := current_task()):
             self._canceller = Canceller(task, self._native, iterated_generator(frame))
 
@@ -260,13 +265,13 @@ class BaseLease(BlockManager):
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         try:
-            if isinstance(self, JobLease) and self._has_succeeded(kind, error):
-                return self.done()
+            if self._records_success and (job := cast(JobLease, self))._has_succeeded(kind, error):
+                return job.done()
             self.release()
             self._report_loss(error)
-        finally:
+        except BaseException:
             self._begin_release()  # A signal handler may have raised before the release.
-            forget(self._places)
+            raise
 
     async def _exit_async(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
@@ -277,14 +282,14 @@ class BaseLease(BlockManager):
             if isinstance(error, GeneratorExit) and not can_await_while_closing(error):
                 self._begin_release()
                 return self._report_loss(error)
-            if isinstance(self, JobLease) and self._has_succeeded(kind, error):
-                return await self.done_async()
+            if self._records_success and (job := cast(JobLease, self))._has_succeeded(kind, error):
+                return await job.done_async()
             await self.release_async()
             ours = cancelled_by_loss and isinstance(error, asyncio.CancelledError)
             self._report_loss(None if ours else error)
-        finally:
+        except BaseException:
             self._begin_release()
-            forget(self._places)
+            raise
 
     @contextlib.contextmanager
     def _detaching(self) -> Iterator[Operation[str]]:
@@ -328,6 +333,11 @@ class BaseLease(BlockManager):
         if sys.version_info >= (3, 11) and not isinstance(error, type(loss)):
             error.add_note(str(loss))
 
+    def _report_doubtful_loss(self, error: BaseException | None) -> None:
+        """A loss must reach its block, so it reaches each exit that it could belong to."""
+        self._loss = self._loss or self._native.loss()
+        self._report_loss(error)
+
     def _finish_release(self, release: _Release) -> bool:
         """Record the loss that a completed release revealed, and return whether it is confirmed."""
         confirmed, self._loss = release.result()
@@ -335,8 +345,9 @@ class BaseLease(BlockManager):
 
     def _begin_release(self) -> _Release | None:
         """End the lease at once, and return what to wait for, if anything."""
-        if self._leave_to_transactions():
-            return None
+        return None if self._leave_to_transactions() else self._release_now()
+
+    def _release_now(self) -> _Release | None:
         release = self._end(self._native.release)
         return release if self._loss is None else None
 
@@ -362,7 +373,7 @@ class BaseLease(BlockManager):
         self._is_kept = True
         self._use = None
         if self._block is not None:
-            self._block.guards = kept.guards
+            kept.guards.append(self._block.hand_over())
         return True
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
@@ -380,11 +391,6 @@ class BaseLease(BlockManager):
 
 class JobLease(BaseLease):
     """A lease that can have a period."""
-
-    # Whether the lock has a period that is recorded after the job.
-    _records_success = False
-    # The exception that was being handled when a helper, such as an `ExitStack`, entered the block.
-    _handled_at_entry: BaseException | None = None
 
     @property
     def period(self) -> Optional[tuple[datetime, datetime]]:
@@ -424,11 +430,6 @@ class JobLease(BaseLease):
             await self.release_async()
         self._raise_if_gone()
 
-    def _open(self, block: Block, frame: FrameType | None, *, cancels: bool) -> None:
-        super()._open(block, frame, cancels=cancels)
-        if self._records_success and not block.is_statement:
-            self._handled_at_entry = sys.exc_info()[1]
-
     def _has_succeeded(self, kind: type[BaseException] | None, error: BaseException | None) -> bool:
         """Return whether the job of a block that is being left is done, and explain a doubt."""
         if self._released:
@@ -440,7 +441,7 @@ class JobLease(BaseLease):
         # `finally: stack.close()` does not pass the exception on.
         is_statement = self._block is not None and self._block.is_statement
         handled = None if is_statement else sys.exc_info()[1]
-        if self._records_success and handled is not None and handled is not self._handled_at_entry:
+        if handled is not None and handled is not self._handled_at_entry:
             self._warn_unrecorded(
                 f"its block was closed while {type(handled).__name__} was being handled; "
                 "if the job has succeeded, call lease.done() first"
@@ -477,7 +478,7 @@ class JobLease(BaseLease):
 
     def _warn_if_clean_exit(self, error: BaseException | None) -> None:
         """Explain why a block that looks successful is not recorded."""
-        if self._records_success and isinstance(error, SystemExit) and error.code in (0, None):
+        if isinstance(error, SystemExit) and error.code in (0, None):
             self._warn_unrecorded(
                 "its block ended with SystemExit, which a signal handler also raises; "
                 "if the job has succeeded, call lease.done() before sys.exit()"

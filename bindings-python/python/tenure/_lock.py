@@ -14,22 +14,22 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, TypeVar, U
 
 from . import _native
 from ._arguments import Duration, Settings, decode
-from ._blocks import Block, BlockManager
-from ._connection import Connection, Derived
+from ._blocks import BlockManager
 from ._deferred import deferred_bodies, refuse_unfinished
 from ._errors import Busy, InvalidArgument, NoFixedName, NotHeld
 from ._fenced import Transaction
 from ._fenced_lock import FencedLockBlock
 from ._frames import current_owner, current_task
 from ._holds import Holds
-from ._keeping import Use, Wanted
-from ._lease import BaseLease, JobLease, Lease, ReadLease
+from ._keeping import Use
+from ._lease import BaseLease, Lease, ReadLease
 from ._naming import Naming
-from ._nesting import Claim, refuse_deadlock
-from ._period import Schedule
+from ._native import Block
+from ._nesting import refuse_deadlock
 from ._process import prepare, request, request_async
 from ._quoting import quoted
 from ._reports import lock_status
+from ._target import Prepared, Target
 from ._waiting import run, run_async
 
 if TYPE_CHECKING:
@@ -37,37 +37,6 @@ if TYPE_CHECKING:
 
 L = TypeVar("L", bound=BaseLease)
 F = TypeVar("F", bound=Callable[..., Any])
-
-
-class Target(Derived[_native.Lock]):
-    """What a lock acquires."""
-
-    def __init__(
-        self,
-        connection: Connection,
-        claim: Claim,
-        build: Callable[[_native.Store], _native.Lock],
-        *,
-        schedule: Schedule | None = None,
-        value: bytes | None = None,
-    ) -> None:
-        super().__init__(connection, build)
-        self.claim = claim
-        self.schedule = schedule
-        self._value_to_publish = value
-
-    def new_use(self) -> Use:
-        """Return the state of one acquire. The store must be connected."""
-        store = self.connection.identity
-        has_sessions = self.connection.has_sessions
-        return Use(Wanted(store, has_sessions, self.claim, self.schedule, self._value_to_publish))
-
-    def stored_names(self) -> tuple[bytes, ...]:
-        """Return the names that a holder occupies."""
-        names, _, limit, slots_only = self.claim
-        if limit and slots_only:
-            return tuple(_native.slot_name(names[0], slot) for slot in range(limit))
-        return names
 
 
 class Lock(BlockManager, Generic[L]):
@@ -111,7 +80,7 @@ class Lock(BlockManager, Generic[L]):
     def ttl(self) -> float:
         """The effective TTL in seconds, which a store may have rounded."""
         self._target.connection.connect_for_property()
-        return self._target.get().ttl
+        return self._target.get().native.ttl
 
     @property
     def lease(self) -> L:
@@ -147,16 +116,18 @@ class Lock(BlockManager, Generic[L]):
         wait. `blocking=True` keeps the lock's own `timeout`, and `timeout=math.inf` lifts it.
         """
         limit = self._settings.wait_limit(blocking, timeout)
-        use, acquire = self._begin(self._target.get(), limit)
-        return self._hold(run(acquire), use)
+        target = self._target.get()
+        use, acquire = _begin(target, limit)
+        return self._hold(run(acquire), target, use)
 
     async def acquire_async(
         self, blocking: Optional[bool] = None, timeout: Optional[Duration] = None
     ) -> L:
         """Like `acquire`, for asyncio. A loss cancels no task, except in `async with lease:`."""
         limit = self._settings.wait_limit(blocking, timeout)
-        use, acquire = self._begin(await self._target.get_async(), limit)
-        return self._hold(await run_async(acquire), use)
+        target = await self._target.get_async()
+        use, acquire = _begin(target, limit)
+        return self._hold(await run_async(acquire), target, use)
 
     def try_acquire(self, timeout: Duration = 0) -> Optional[L]:
         """Like `acquire`, but return `None` if the lock is held."""
@@ -279,55 +250,54 @@ class Lock(BlockManager, Generic[L]):
         return lock
 
     def _enter(self, block: Block, frame: FrameType | None) -> L:
-        use, acquire = self._begin_block(self._target.get(), frame, None)
+        target = self._target.get()
+        use, acquire = self._begin_block(target, frame, None)
         try:
-            return self._hold(block.slot.fill(run(acquire)), use, block, frame)
+            return self._hold(block.fill(run(acquire)), target, use, block, frame)
         finally:
             acquire.cancel()  # A signal handler can raise before `run` has begun.
 
     async def _enter_async(
         self, block: Block, frame: FrameType | None, *, cancels: bool = True
     ) -> L:
-        use, acquire = self._begin_block(await self._target.get_async(), frame, current_task())
+        target = await self._target.get_async()
+        use, acquire = self._begin_block(target, frame, current_task())
         try:
-            native = block.slot.fill(await run_async(acquire))
+            native = block.fill(await run_async(acquire))
         finally:
             acquire.cancel()
-        return self._hold(native, use, block, frame, cancels=cancels)
+        return self._hold(native, target, use, block, frame, cancels=cancels)
 
     def _exit(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
-        left = self._holds.leave(block)
-        if left.lease is not None:
-            left.lease._exit(block, kind, error)
-        left.report_doubtful_loss(error)
+        lease, doubtful = self._holds.leave(block)
+        if lease is not None:
+            lease._exit(block, kind, error)
+        for other in doubtful:
+            other._report_doubtful_loss(error)
 
     async def _exit_async(
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
-        left = self._holds.leave(block)
-        if left.lease is not None:
-            await left.lease._exit_async(block, kind, error)
-        left.report_doubtful_loss(error)
+        lease, doubtful = self._holds.leave(block)
+        if lease is not None:
+            await lease._exit_async(block, kind, error)
+        for other in doubtful:
+            other._report_doubtful_loss(error)
 
     def _begin_block(
-        self, native: _native.Lock, frame: FrameType | None, task: asyncio.Task[Any] | None
+        self, target: Prepared, frame: FrameType | None, task: asyncio.Task[Any] | None
     ) -> tuple[Use, Operation[_native.Lease]]:
-        if self._settings.timeout in (None, math.inf):
-            refuse_deadlock(self._target.connection.identity, self._target.claim, frame, task)
-        return self._begin(native, self._settings.timeout)
-
-    def _begin(
-        self, native: _native.Lock, timeout: float | None
-    ) -> tuple[Use, Operation[_native.Lease]]:
-        prepare()
-        use = self._target.new_use()
-        return use, use.request(native, timeout)
+        timeout = self._settings.timeout
+        if timeout is None or timeout == math.inf:
+            refuse_deadlock(target.wanted, frame, task)
+        return _begin(target, timeout)
 
     def _hold(
         self,
         native: _native.Lease,
+        target: Prepared,
         use: Use,
         block: Block | None = None,
         frame: FrameType | None = None,
@@ -336,11 +306,11 @@ class Lock(BlockManager, Generic[L]):
     ) -> L:
         """Record a grant, and enter `block` with it if there is one. A loss `cancels` its task."""
         try:
-            lease, settings, target = self._kind(native), self._settings, self._target
-            lease._origin = target.connection.identity, target.claim
-            lease._use = use
-            if target.get().records_success and isinstance(lease, JobLease):
-                lease._records_success = True
+            lease = self._kind(native, target, use)
+            if target.on_use is not None:
+                target.on_use()
+
+            settings = self._settings
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)
             if settings.on_stopping is not None:
@@ -352,7 +322,7 @@ class Lock(BlockManager, Generic[L]):
         except BaseException:
             native.release()
             if block is not None:
-                block.slot.close()
+                block.close()
             raise
         return lease
 
@@ -362,3 +332,11 @@ class RwLock(NamedTuple):
 
     read: Lock[ReadLease]
     write: Lock[Lease]
+
+
+def _begin(target: Prepared, timeout: float | None) -> tuple[Use, Operation[_native.Lease]]:
+    prepare()
+    if target.on_use is not None:
+        target.on_use()
+    use = Use(target.wanted)
+    return use, use.request(target.native, timeout)

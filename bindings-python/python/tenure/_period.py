@@ -14,6 +14,8 @@ Time = Union[datetime, float]
 # The end of the year 9999. A later time is probably in milliseconds, and would block the job.
 _LATEST = 253_402_300_799
 
+_NO_OPTIONS = (None,) * 5
+
 
 class Schedule(NamedTuple):
     """The options of a period after validation."""
@@ -43,6 +45,9 @@ def schedule_of(
     retry: bool,
 ) -> Schedule | None:
     """Check the options of `Store.lock`, and return their period if they have one."""
+    if retry and (once_per, at_least, period, offset, due) == _NO_OPTIONS:
+        return None
+
     kinds = {"once_per": once_per, "at_least": at_least, "period": period}
     given = [name for name, value in kinds.items() if value is not None]
     if len(given) > 1:

@@ -74,8 +74,7 @@ def report_failure() -> None:
 
 def flush_events(timeout: float) -> None:
     """Log the queued events now, unless another thread is logging for more than `timeout`."""
-    process = _processes.get(os.getpid())
-    if process is not None:
+    if _native.has_unlogged_events() and (process := _processes.get(os.getpid())):
         process.flush(timeout)
 
 
@@ -135,6 +134,7 @@ class _Process:
                         self.log_next()
                     except BaseException:  # noqa: BLE001 - such as a handler's `sys.exit()`
                         report_failure()
+                self.events.mark_logged()
 
     def flush(self, timeout: float) -> None:
         # The lock is taken inside `try`, because a signal handler can raise right afterwards.
@@ -143,6 +143,7 @@ class _Process:
                 self.unlogged.extend(self.events.take())
                 while self.unlogged:
                     self.log_next()
+                self.events.mark_logged()
         finally:
             try:  # noqa: SIM105 - `suppress` would run Python code, and so signal handlers, first
                 self.logging.release()

@@ -16,13 +16,14 @@ from ._errors import LeaseLost
 from ._fence import Fence
 from ._keeping import TicketRelease, defer_close
 from ._lease import Lease, MultiLease, Permit, ReadLease
-from ._lock import Lock, RwLock, Target
+from ._lock import Lock, RwLock
 from ._naming import Naming
-from ._nesting import Claim
 from ._period import Time, schedule_of
 from ._process import request, request_async
 from ._reports import Guarantees, LockStatus, lock_status
+from ._target import Target
 from ._ticket import AnyTicket, loss_is_gone, native_ticket
+from ._wanted import Claim
 
 if sys.version_info >= (3, 11):
     from typing import Unpack
@@ -243,7 +244,7 @@ class Store:
         """Return an election, or raise `Unsupported` if the store cannot keep a leader's value."""
         settings = Settings(options)
         key = encode("name", name)
-        native = Derived(self._connection, lambda store: store.election(key, settings.native))
+        native = Derived(self._connection, lambda it: it.get().election(key, settings.native))
         return Election(native, settings, key)
 
     def fence(self, name: Name) -> Fence:

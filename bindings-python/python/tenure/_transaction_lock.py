@@ -9,7 +9,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Optional, Union
 
 from . import _native
-from ._arguments import Duration, Name, check_blocking, decode, encode, wait_limit
+from ._arguments import Duration, Name, check_blocking, decode, encode, seconds, wait_limit
 from ._errors import Busy
 from ._fenced.database import complete, is_in_transaction
 from ._joined import Client, client_of, resolve
@@ -184,7 +184,7 @@ def _text(cell: object) -> str:
 
 def _limit(blocking: bool | None, timeout: Duration | None) -> float | None:
     check_blocking(blocking)
-    return wait_limit(blocking is None or blocking, timeout)
+    return wait_limit(blocking is None or blocking, seconds("timeout", timeout))
 
 
 def _request(key: Key, limit: float | None, *, is_cancellable: bool) -> _native.TransactionLock:

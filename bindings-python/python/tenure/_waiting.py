@@ -57,7 +57,7 @@ async def run_async(operation: Operation[T]) -> T:
 def wait(operation: Operation[Any], timeout: float | None = None) -> bool:
     """Wait for `operation`, and return whether it has completed."""
     if not has_greenlets():
-        return operation.wait(timeout, threading.get_ident() == threading.main_thread().ident)
+        return operation.wait(timeout, threading.get_ident() == _main_thread)
     if is_gevent_worker():
         return _wait_in_slices(operation, math.inf if timeout is None else timeout)
     # gevent has replaced threads with greenlets, and parking one would stop them all.
@@ -204,3 +204,15 @@ class _Dispatcher:
 
 # By process ID and `is_gevent_worker`. A forked child leaves those of its ancestors alone.
 _dispatchers: dict[tuple[int, bool], _Dispatcher] = {}
+
+# The ID of the thread that runs signal handlers.
+_main_thread = threading.main_thread().ident
+
+
+def _become_main_thread() -> None:
+    global _main_thread
+    _main_thread = threading.get_ident()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_become_main_thread)

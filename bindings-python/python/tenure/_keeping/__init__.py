@@ -5,8 +5,7 @@ Otherwise the next holder would read the data from before the commit.
 
 from .caller import keeps_advisory_lock
 from .closing import defer_close
-from .kept import Wanted
 from .ticket import TicketRelease
 from .use import Use
 
-__all__ = ["TicketRelease", "Use", "Wanted", "defer_close", "keeps_advisory_lock"]
+__all__ = ["TicketRelease", "Use", "defer_close", "keeps_advisory_lock"]

@@ -16,7 +16,8 @@ def defer_close(connection: Connection) -> bool:
     if connection.native is None or connection.stand_in():
         return False
 
-    keepers = {each for each in caller.open_transactions() if connection.identity in each.stores}
+    store = connection.describe().identity
+    keepers = {each for each in caller.open_transactions() if store in each.stores}
 
     def close_after_last(ended: Transaction) -> None:
         keepers.discard(ended)

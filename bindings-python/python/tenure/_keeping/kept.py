@@ -6,34 +6,16 @@ import abc
 import contextlib
 import time
 from collections.abc import Callable
-from typing import NamedTuple, Optional
+from typing import Optional
 
 from .. import _native
-from .._arguments import decode
-from .._connection import Identity
 from .._errors import LeaseLost, TenureError
-from .._nesting import Claim
-from .._period import Schedule
 from .._process import completing
 from .._waiting import run, wait
+from .._wanted import Wanted
 
 # Waits for a release that has begun, and returns what went wrong, if anything.
 Completion = Callable[[], Optional[str]]
-
-
-class Wanted(NamedTuple):
-    """What a lock asks for, and from which store."""
-
-    store: Identity
-    has_sessions: bool
-    claim: Claim
-    schedule: Optional[Schedule] = None
-    # What a candidate publishes once it is the leader.
-    value: Optional[bytes] = None
-
-    @property
-    def name(self) -> str:
-        return decode(min(self.claim.names))
 
 
 class Kept(abc.ABC):

@@ -6,7 +6,8 @@ from .. import _native
 from .._arguments import decode
 from .._errors import Busy, Overloaded, already_done, busy
 from .._quoting import quoted
-from .kept import Kept, KeptLease, Wanted
+from .._wanted import Wanted
+from .kept import Kept, KeptLease
 from .transaction import Transaction
 
 # Each takes a file descriptor, or room in a lock table that all of a server's clients share.

@@ -7,11 +7,11 @@ import time
 from .. import _native
 from .._connection import Connection
 from .._errors import LeaseLost, TenureError, lease_lost
-from .._nesting import Claim
 from .._process import request
 from .._quoting import quoted
+from .._wanted import Claim, Wanted
 from . import caller
-from .kept import Completion, Kept, Wanted
+from .kept import Completion, Kept
 
 
 class TicketRelease:
@@ -20,7 +20,7 @@ class TicketRelease:
     def __init__(self, ticket: _native.Ticket, connection: Connection) -> None:
         self._ticket = ticket
         self._store = connection.get()
-        self._wanted = Wanted(connection.identity, connection.has_sessions, Claim((ticket.name,)))
+        self._wanted = Wanted(*connection.describe(), Claim((ticket.name,)))
         # When the caller received the ticket is unknown, so any statement may have run under it.
         self._transactions = caller.begun_transactions()
         self._began = time.monotonic()

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, cast
 
 from .. import _native
 from .._errors import LeaseLost
+from .._wanted import Wanted
 from . import caller
-from .kept import KeptLease, Wanted
+from .kept import KeptLease
 from .request import Request
 from .transaction import Transaction, moment, of_this_thread
 
