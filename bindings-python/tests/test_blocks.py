@@ -390,3 +390,33 @@ def test_an_acquire_keeps_the_timeout_of_its_lock(memory, name):
             lock.acquire(number)
     threading.Timer(0.05, lease.release).start()
     assert memory.lock(name, blocking=False).acquire(blocking=True).release()
+
+
+def test_a_block_makes_few_calls_in_python(memory, name):
+    lock, calls = memory.lock(name), []
+    with lock:  # The first block of a process starts its threads.
+        pass
+
+    sys.setprofile(lambda frame, event, _: event == "call" and calls.append(frame.f_globals))
+    with lock:
+        pass
+    sys.setprofile(None)
+
+    # With Django imported, a block also looks for its transactions.
+    ours = [each for each in calls if each["__name__"].startswith("tenure")]
+    assert 0 < sum("_keeping" not in each["__name__"] for each in ours) <= 38
+
+
+def test_a_block_that_has_ended_leaves_no_record_of_its_lease(memory, name):
+    def enclosing():
+        return tenure._native.enclosing_leases(sys._getframe(), None)
+
+    @contextlib.contextmanager
+    def helper():
+        with memory.lock(name):
+            yield
+
+    with pytest.raises(KeyError), helper():
+        assert len(enclosing()) == 1
+        raise KeyError
+    assert enclosing() == []

@@ -250,3 +250,23 @@ def test_a_child_in_another_directory_uses_its_parent_s_store(tmp_path, name, re
             assert succeeded()
     """
     output_of(source, "memory://", name, CHILDREN)
+
+
+def test_a_signal_interrupts_a_wait_in_the_child_of_any_thread(redis_url, name):
+    source = """
+        def wait_until_interrupted():
+            signal.signal(signal.SIGUSR1, signal.default_int_handler)
+            threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGUSR1)).start()
+            with contextlib.suppress(KeyboardInterrupt):
+                store.lock(name).acquire()
+
+        def fork():
+            with idle_child(wait_until_interrupted) as has_succeeded:
+                print(has_succeeded())
+
+        with store.lock(name):
+            thread = threading.Thread(target=fork)
+            thread.start()
+            thread.join()
+    """
+    assert output_of(source, redis_url, name, CHILDREN) == ["True"]

@@ -132,3 +132,27 @@ def test_locks_and_callbacks_work_in_the_thread_pool_of_gevent(redis_url, name, 
     """
     prelude = "import gevent.monkey; gevent.monkey.patch_all()"
     assert output_of(source, redis_url, name, prelude) == ["None", "time_limit"] * 2
+
+
+def test_a_release_waits_for_the_thread_that_is_logging_an_earlier_event(name):
+    source = """
+        import logging
+        import tenure._lease
+        tenure._lease._FLUSH_TIMEOUT = 60
+        logging_began, logged = threading.Event(), []
+
+        class Slow(logging.Handler):
+            def emit(self, record):
+                logging_began.set()
+                time.sleep(0.2)
+                logged.append(record)
+
+        # The block begins while requests are not logged, so its release has no event of its own.
+        with store.lock(name):
+            logging.getLogger("tenure.request").setLevel("DEBUG")
+            logging.getLogger("tenure.request").addHandler(Slow())
+            store.lock(name).try_acquire()
+            logging_began.wait()
+        print(len(logged))
+    """
+    assert output_of(source, f"memory://{name}", name) == ["1"]
