@@ -1,10 +1,11 @@
 """Tenure beside redis-py's `Lock` and python-redis-lock: `bench.py REDIS_URL [ROUNDS SECONDS]`.
 
-Prints Markdown.
+Prints Markdown. `TENURE_DELAYED_PORT` is the port of a relay that delays requests to that server.
 """
 
 import asyncio
 import multiprocessing
+import os
 import platform
 import statistics
 import sys
@@ -12,6 +13,7 @@ import time
 import uuid
 from functools import partial
 from importlib.metadata import version
+from urllib.parse import urlsplit
 
 import redis
 import redis.asyncio
@@ -27,6 +29,12 @@ PEERS = (
     f"python-redis-lock {version('python-redis-lock')}",
 )
 PEER_NEW, PEER_ASYNC = "redis-py, a new lock for each block", "redis-py, asyncio"
+COMPARISONS = (
+    ("One lock", OURS, PEERS[0]),
+    ("A new lock for each block", OURS_NEW, PEER_NEW),
+    ("One lock, in asyncio", OURS_ASYNC, PEER_ASYNC),
+)
+PAIR_ROUNDS, PAIR_SECONDS = 15, 0.3
 
 
 def in_a_thread(lock):
@@ -106,6 +114,15 @@ def ratio(value):
     return f"{value:.2f}" if value < 0.1 else f"{value:.1f}"
 
 
+def ratio_of_pairs(ours, peer, url):
+    """Return the median ratio of rounds in which the two take turns."""
+
+    def pairs(contender):
+        return len(holders(contender, url, 1, PAIR_SECONDS))
+
+    return statistics.median(pairs(ours) / pairs(peer) for _ in range(PAIR_ROUNDS))
+
+
 def main(url, rounds="5", seconds="1"):
     rounds, seconds = int(rounds), float(seconds)
     samples = {contender: ([], []) for contender in CONTENDERS}
@@ -123,11 +140,13 @@ def main(url, rounds="5", seconds="1"):
     for name, figures in medians.items():
         cells = [f"{figure:.0f} | {ratio(figure / peer)}" for figure, peer in zip(figures, best)]
         print(f"| {name} | {' | '.join(cells)} |")
-    new = medians[OURS_NEW][0] / medians[PEER_NEW][0]
-    in_asyncio = medians[OURS_ASYNC][0] / medians[PEER_ASYNC][0]
-    print("\n| Tenure | measured |\n|---|---|")
-    print(f"| Pairs/s with a new lock for each block, of redis-py's | {new:.1f} |")
-    print(f"| Pairs/s in asyncio, of redis-py's | {in_asyncio:.1f} |")
+
+    delayed = url.replace(f":{urlsplit(url).port}", f":{os.environ['TENURE_DELAYED_PORT']}")
+    print("\n| Tenure's pairs/s, of redis-py's | on loopback | with 0.5 ms of delay |")
+    print("|---|---|---|")
+    for title, ours, peer in COMPARISONS:
+        ratios = [ratio_of_pairs(ours, peer, each) for each in (url, delayed)]
+        print(f"| {title} | {ratios[0]:.2f} | {ratios[1]:.2f} |")
 
 
 if __name__ == "__main__":

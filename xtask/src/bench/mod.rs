@@ -16,7 +16,9 @@ use tenure_servers::url;
 
 use self::disk_postgres::DiskPostgres;
 use crate::{
-    firmware, lite, python,
+    firmware,
+    languages::callers,
+    lite, python,
     report::{self, Report},
     servers, setup,
     shell::{cargo, command, follow, output, root, run, success, target},
@@ -31,6 +33,7 @@ type Benchmark = fn(&mut String) -> Result<()>;
 const BENCHMARKS: &[(&str, &[&str], Benchmark)] = &[
     ("pairs", &["redis"], |figures| on_server("redis", "tenure-bench", figures)),
     ("names", &["redis", "postgres"], many_names),
+    ("callers", &["redis"], many_callers),
     ("blocking", &["redis"], |figures| on_server("redis", "blocking", figures)),
     ("renewals", &["redis"], |figures| {
         as_text(figures, |text| on_server("redis", "renewals", text))
@@ -125,6 +128,12 @@ fn program(name: &str) -> Command {
     bench
 }
 
+/// Makes `inner` the last arguments of `outer`, which runs it.
+fn wrap<'a>(outer: &'a mut Command, inner: &Command) -> &'a mut Command {
+    let variables = inner.get_envs().filter_map(|(name, value)| Some((name, value?)));
+    outer.envs(variables).arg(inner.get_program()).args(inner.get_args())
+}
+
 /// Runs a program of `tenure-bench` on a server of its own.
 fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
@@ -143,6 +152,22 @@ fn many_names(printed: &mut String) -> Result<()> {
     run_on("redis", redis.port())?;
     let postgres = DiskPostgres::start(&[])?;
     run_on("postgres", postgres.server.port())
+}
+
+/// Measures many callers of one Go or .NET process, on Redis.
+fn many_callers(printed: &mut String) -> Result<()> {
+    printed.push_str("| client | callers | delay | pairs/s | rslock's | ratio | least to most |\n");
+    printed.push_str("|---|---|---|---|---|---|---|\n");
+
+    let folder = tempfile::tempdir()?;
+    let programs = callers::build(folder.path())?;
+    let (redis, url) = servers::start("redis")?;
+    for (language, callers) in programs {
+        let mut bench = program("names");
+        bench.args([language, &url, &redis.port().to_string()]);
+        record(wrap(&mut bench, &callers), printed)?;
+    }
+    Ok(())
 }
 
 /// Measures many clients on unrelated locks, beside others that wait or have waited.
@@ -214,8 +239,8 @@ fn durable_object(printed: &mut String) -> Result<()> {
 fn in_python(printed: &mut String) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut bench = python::benchmark(folder.path())?;
-    let (_redis, url) = servers::start("redis")?;
-    record(bench.arg(url), printed)
+    let (redis, url) = servers::start("redis")?;
+    record(wrap(program("delayed").arg(redis.port().to_string()), bench.arg(url)), printed)
 }
 
 /// Measures hand-offs in Redis's fair queue and with a PostgreSQL advisory lock.

@@ -94,6 +94,16 @@ pub(crate) fn program(folder: &Path, name: &str) -> Result<Command> {
     built(name)
 }
 
+/// Makes a release build of the benchmark's program, and returns the command that runs it.
+pub(super) fn optimised_callers() -> Result<Command> {
+    let mut build = of_project("build", &Path::new(SOURCE).join("bench/Callers"))?;
+    run(build.args(["--configuration", "Release"]))?;
+
+    let mut program = dotnet()?;
+    program.arg(WORK_FOLDER.path("artifacts/bin/Callers/release/Callers.dll"));
+    Ok(program)
+}
+
 /// Follows the README in a new application outside the checkout, with the folder of `packages`, and
 /// with these environment variables.
 pub(crate) fn follow_readme(packages: &Path, variables: &[(&str, &OsStr)]) -> Result<()> {

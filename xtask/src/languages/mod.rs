@@ -1,5 +1,6 @@
 //! The Go and .NET packages, which wrap the C client.
 
+pub(crate) mod callers;
 pub(crate) mod dotnet;
 pub(crate) mod go;
 mod go_databases;

@@ -9,7 +9,7 @@ use tenure::Lock;
 use tenure_lite::{RedisOptions, RedisRs, Tokio};
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::upsert::UpsertLock;
+use crate::{program::Program, upsert::UpsertLock};
 
 /// How long a round starts new pairs.
 const ROUND: Duration = Duration::from_millis(500);
@@ -24,6 +24,32 @@ pub(crate) enum Client {
     Lite(tenure_lite::Client<Tokio, RedisRs>),
     Rslock(LockManager),
     Upsert(Arc<[UpsertLock]>),
+}
+
+/// What is compared with a peer.
+pub(crate) trait Contestant {
+    /// Runs one round, in which each task has its own lock, and returns its pairs.
+    async fn pairs(&self, tasks: usize) -> Result<u32>;
+
+    async fn pairs_per_second(&self, tasks: usize) -> Result<f64> {
+        let started = Instant::now();
+        let pairs = self.pairs(tasks).await?;
+        Ok(f64::from(pairs) / started.elapsed().as_secs_f64())
+    }
+}
+
+impl Contestant for Client {
+    async fn pairs(&self, tasks: usize) -> Result<u32> {
+        let end = Instant::now() + ROUND;
+        let running: JoinSet<_> = (0..tasks).map(|task| self.clone().run(task, end)).collect();
+        running.join_all().await.into_iter().sum()
+    }
+}
+
+impl Contestant for Program {
+    async fn pairs(&self, tasks: usize) -> Result<u32> {
+        self.round(tasks, ROUND)
+    }
 }
 
 impl Client {
@@ -48,15 +74,6 @@ impl Client {
             pool.push(UpsertLock::connect(url).await?);
         }
         Ok(Self::Upsert(pool.into()))
-    }
-
-    /// Runs one round, in which each task has its own lock.
-    pub(crate) async fn pairs_per_second(&self, tasks: usize) -> Result<f64> {
-        let started = Instant::now();
-        let running: JoinSet<_> =
-            (0..tasks).map(|task| self.clone().run(task, started + ROUND)).collect();
-        let pairs: u32 = running.join_all().await.into_iter().sum::<Result<_>>()?;
-        Ok(f64::from(pairs) / started.elapsed().as_secs_f64())
     }
 
     /// Acquires and releases the lock of `task` until `end`, and returns how often.

@@ -2,10 +2,12 @@
 //! *pair* is one acquire and its release.
 //!
 //! Usage: `names redis|postgres URL PORT`, where `PORT` is that of the URL's server on 127.0.0.1.
+//! `names LANGUAGE URL PORT COMMAND…` measures a [`Program`] on Redis.
 
 mod client;
 #[path = "../../delay.rs"]
 mod delay;
+mod program;
 #[path = "../../upsert.rs"]
 mod upsert;
 
@@ -14,7 +16,11 @@ use std::{env, net::Ipv4Addr, time::Duration};
 use anyhow::{Result, bail};
 use tokio::runtime::Runtime;
 
-use crate::{client::Client, upsert::UpsertLock};
+use crate::{
+    client::{Client, Contestant},
+    program::Program,
+    upsert::UpsertLock,
+};
 
 /// The number of rounds. It is odd, so that there is a median.
 const ROUNDS: usize = 9;
@@ -32,16 +38,18 @@ struct Rates {
 
 fn main() -> Result<()> {
     let arguments: Vec<_> = env::args().skip(1).collect();
-    let [server, url, port] = &arguments[..] else { bail!("give redis|postgres URL PORT") };
+    let [subject, url, port, command @ ..] = &arguments[..] else {
+        bail!("give redis|postgres URL PORT, or LANGUAGE URL PORT COMMAND")
+    };
     let relay = delay::relay((Ipv4Addr::LOCALHOST, port.parse()?).into(), DELAY)?;
     let distant = url.replace(&format!(":{port}"), &format!(":{}", relay.port()));
 
     let runtime = Runtime::new()?;
     for (delay, url) in [("none", url), ("0.5 ms", &distant)] {
-        match server.as_str() {
+        match subject.as_str() {
             "redis" => runtime.block_on(on_redis(delay, url))?,
             "postgres" => runtime.block_on(on_postgres(delay, url))?,
-            _ => bail!("the server is redis or postgres"),
+            language => runtime.block_on(in_language(language, command, delay, url))?,
         }
     }
     Ok(())
@@ -74,8 +82,24 @@ async fn on_postgres(delay: &str, url: &str) -> Result<()> {
     Ok(())
 }
 
+async fn in_language(language: &str, command: &[String], delay: &str, url: &str) -> Result<()> {
+    const CALLERS: usize = 64;
+    /// A compiler that runs with the program needs tens of thousands of pairs.
+    const WARM_UP_ROUNDS: usize = 10;
+
+    let rslock = [Client::rslock(url, false)?, Client::rslock(url, true)?];
+    let program = Program::start(command, url)?;
+    for _ in 0..WARM_UP_ROUNDS {
+        program.pairs(CALLERS).await?;
+    }
+
+    let figures = compare(&program, &rslock, CALLERS).await?;
+    println!("| {language} | {CALLERS} | {delay} | {figures} |");
+    Ok(())
+}
+
 /// Measures `ours` and each of the peer's settings, and returns the cells of their row.
-async fn compare(ours: &Client, peer: &[Client], tasks: usize) -> Result<String> {
+async fn compare(ours: &impl Contestant, peer: &[Client], tasks: usize) -> Result<String> {
     let mut rounds = [Rates::default(); ROUNDS];
     for (round, rates) in rounds.iter_mut().enumerate() {
         // The clients alternate in going first, so that a machine that slows down favours neither.
