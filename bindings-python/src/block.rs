@@ -1,6 +1,6 @@
 //! One entry into a context manager, from the lookup of its `__exit__` to the end of its lease.
 //!
-//! A signal handler can raise between any two steps of Python code, so this runs no Python code.
+//! A signal handler can raise between any two steps of Python code, so this calls no Python code.
 
 use std::{
     collections::BTreeMap,
@@ -11,7 +11,7 @@ use std::{
     },
 };
 
-use pyo3::prelude::*;
+use pyo3::{prelude::*, types::PyList};
 use tenure_support::locked;
 
 use crate::{
@@ -109,10 +109,13 @@ impl Block {
         Ok(())
     }
 
-    /// Leaves the lease to a transaction. It is not released while the result exists.
-    fn hand_over(this: &Bound<'_, Self>) -> Option<Guard> {
+    /// Leaves the lease to a transaction. The statement does not release it while `guards` exists.
+    fn hand_over(this: &Bound<'_, Self>, guards: &Bound<'_, PyList>) -> PyResult<()> {
         this.get().set_nesting(None);
-        this.get().is_statement().then(|| Guard::of(this, None))
+        if this.get().is_statement() {
+            guards.append(Guard::of(this, None))?;
+        }
+        Ok(())
     }
 
     /// Begins the release, unless that has been done.

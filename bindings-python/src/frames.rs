@@ -1,6 +1,6 @@
 //! What the call stack says about a `with` statement.
 //!
-//! This only reads attributes of frames and code objects, so it runs no Python code.
+//! This only reads attributes of frames and code objects, so it calls no Python code.
 
 use std::sync::OnceLock;
 

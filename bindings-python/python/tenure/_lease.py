@@ -373,7 +373,7 @@ class BaseLease(BlockManager):
         self._is_kept = True
         self._use = None
         if self._block is not None:
-            kept.guards.append(self._block.hand_over())
+            self._block.hand_over(kept.guards)
         return True
 
     def _error(self, loss: tuple[str, str]) -> LeaseLost:
