@@ -48,7 +48,13 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
 /// Returns a command that runs `inner` through a program such as `timeout`.
 pub(crate) fn under(program: &str, args: &[&str], inner: &Command) -> Command {
     let mut outer = command(program);
-    outer.args(args).arg(inner.get_program()).args(inner.get_args());
+    outer.args(args);
+    wrap(outer, inner)
+}
+
+/// Makes `inner` the last arguments of `outer`, which runs it.
+pub(crate) fn wrap(mut outer: Command, inner: &Command) -> Command {
+    outer.arg(inner.get_program()).args(inner.get_args());
     for (name, value) in inner.get_envs() {
         match value {
             Some(value) => outer.env(name, value),

@@ -21,7 +21,7 @@ use crate::{
     lite, python,
     report::{self, Report},
     servers, setup,
-    shell::{cargo, command, follow, output, root, run, success, target},
+    shell::{cargo, command, follow, output, root, run, success, target, wrap},
     sim, wasm,
 };
 
@@ -128,12 +128,6 @@ fn program(name: &str) -> Command {
     bench
 }
 
-/// Makes `inner` the last arguments of `outer`, which runs it.
-fn wrap<'a>(outer: &'a mut Command, inner: &Command) -> &'a mut Command {
-    let variables = inner.get_envs().filter_map(|(name, value)| Some((name, value?)));
-    outer.envs(variables).arg(inner.get_program()).args(inner.get_args())
-}
-
 /// Runs a program of `tenure-bench` on a server of its own.
 fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
@@ -165,7 +159,7 @@ fn many_callers(printed: &mut String) -> Result<()> {
     for (language, callers) in programs {
         let mut bench = program("names");
         bench.args([language, &url, &redis.port().to_string()]);
-        record(wrap(&mut bench, &callers), printed)?;
+        record(&mut wrap(bench, &callers), printed)?;
     }
     Ok(())
 }
@@ -240,7 +234,11 @@ fn in_python(printed: &mut String) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut bench = python::benchmark(folder.path())?;
     let (redis, url) = servers::start("redis")?;
-    record(wrap(program("delayed").arg(redis.port().to_string()), bench.arg(url)), printed)
+    bench.arg(url);
+
+    let mut relay = program("delayed");
+    relay.arg(redis.port().to_string());
+    record(&mut wrap(relay, &bench), printed)
 }
 
 /// Measures hand-offs in Redis's fair queue and with a PostgreSQL advisory lock.
