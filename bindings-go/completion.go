@@ -104,6 +104,7 @@ func await(ctx context.Context, f cancellable) result {
 
 // awaitGrant is await for an acquire or a campaign, which reads its timeout from settings.
 func awaitGrant(ctx context.Context, settings *settings, f cancellable) result {
+	followLogLevel()
 	if settings.timeout != 0 && inBubble() {
 		return grantInBubble(ctx, settings, f)
 	}

@@ -12,20 +12,31 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unsafe"
 )
 
 var chosenLogger atomic.Pointer[slog.Logger]
 
+// libraryLevel says whether the C library makes debug records. It changes under the mutex.
+var libraryLevel struct {
+	sync.Mutex
+	hasDebug atomic.Bool
+}
+
 // SetLogger sends the events of all stores to logger. The default, and nil, is [slog.Default].
 //
 // A loss is logged as an error, a failed renewal and the grace period as warnings, and grants and
-// releases at the debug level. Renewals do not wait for the handler.
+// releases at the debug level. Renewals do not wait for the handler. If the handler enables the debug
+// level later, that takes effect at the next connect, acquire or release.
 //
 // A wait that has lasted one TTL is a warning. Each request ends with the debug message "request
 // ended", whose attributes are lock, outcome, and the integers waited_ms and held_ms.
-func SetLogger(logger *slog.Logger) { chosenLogger.Store(logger) }
+func SetLogger(logger *slog.Logger) {
+	chosenLogger.Store(logger)
+	followLogLevel()
+}
 
 func logger() *slog.Logger {
 	if chosen := chosenLogger.Load(); chosen != nil {
@@ -34,11 +45,33 @@ func logger() *slog.Logger {
 	return slog.Default()
 }
 
-// installLogger asks for every level, because a handler can change its own at any time.
 func installLogger() error {
+	libraryLevel.Lock()
+	defer libraryLevel.Unlock()
+	libraryLevel.hasDebug.Store(false)
 	return invoke(func(*arena) status {
-		return C.tenure_client_set_logger(C.tenure_client_logger(C.tenureGoLog), nil, C.TENURE_CLIENT_LOG_DEBUG)
+		return C.tenure_client_set_logger(C.tenure_client_logger(C.tenureGoLog), nil, C.TENURE_CLIENT_LOG_INFO)
 	})
+}
+
+// followLogLevel asks for debug records only while the handler wants them. Each request makes
+// several, which cost time, and can crowd a warning out of the library's queue.
+func followLogLevel() {
+	wantsDebug := logger().Enabled(context.Background(), slog.LevelDebug)
+	if libraryLevel.hasDebug.Load() == wantsDebug {
+		return
+	}
+
+	level := C.uint32_t(C.TENURE_CLIENT_LOG_INFO)
+	if wantsDebug {
+		level = C.TENURE_CLIENT_LOG_DEBUG
+	}
+
+	libraryLevel.Lock()
+	defer libraryLevel.Unlock()
+	// It fails only for an invalid level.
+	C.tenure_client_set_log_level(level)
+	libraryLevel.hasDebug.Store(wantsDebug)
 }
 
 //export tenureGoLog

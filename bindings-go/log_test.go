@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -93,4 +94,53 @@ func TestALongWaitAndTheEndOfARequestGoToSlog(t *testing.T) {
 	f.eventually("the request's end is logged", func() bool {
 		return log.has(`"request ended","lock":"stuck","outcome":"cancelled","waited_ms":\d{4,},"held_ms":0`)
 	})
+}
+
+// The logger belongs to the process, so this test runs alone.
+func TestAHandlerThatLowersItsLevelGetsTheNextRequest(t *testing.T) {
+	var log logBuffer
+	var level slog.LevelVar
+	defer tenure.SetLogger(nil)
+	tenure.SetLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: &level})))
+	f := connect(t, newMemoryURL())
+
+	level.Set(slog.LevelDebug)
+	f.ok(f.take("late", longTTL).Release())
+	f.eventually("the request is logged", func() bool { return log.has(`"request ended" lock=late`) })
+}
+
+// A stalledLog blocks in its first write until resumed is closed.
+type stalledLog struct {
+	logBuffer
+	isWriting atomic.Bool
+	resumed   chan struct{}
+}
+
+func (s *stalledLog) Write(line []byte) (int, error) {
+	s.isWriting.Store(true)
+	<-s.resumed
+	return s.logBuffer.Write(line)
+}
+
+// The logger belongs to the process, so this test runs alone.
+func TestUnwantedDebugRecordsDoNotCrowdOutALoss(t *testing.T) {
+	// The library's queue has 10,000 places, and a pair has at least three debug records.
+	const pairs = 3_500
+	log := stalledLog{resumed: make(chan struct{})}
+	resume := sync.OnceFunc(func() { close(log.resumed) })
+	defer tenure.SetLogger(nil)
+	defer resume()
+	tenure.SetLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	f := connect(t, newMemoryURL())
+	f.take("first", tenure.AtMost(time.Second))
+	f.eventually("the handler stalls", log.isWriting.Load)
+
+	for i := 0; i < pairs; i++ {
+		f.ok(f.store.With(f.ctx, "busy", succeed, longTTL))
+	}
+	f.is(f.take("second", tenure.AtMost(time.Second)).WaitLost(f.ctx), tenure.ErrLeaseLost)
+	resume()
+
+	f.eventually("the loss is logged", func() bool { return log.has(`level=ERROR .*lock=second`) })
+	f.require(!log.has("dropped"), "records were dropped")
 }

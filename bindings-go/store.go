@@ -90,6 +90,7 @@ func prepare(url string) error {
 	if err := load(); err != nil {
 		return err
 	}
+	followLogLevel()
 	return checkText("the URL", url)
 }
 

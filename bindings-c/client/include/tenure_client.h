@@ -824,6 +824,10 @@ tenure_client_status tenure_client_set_logger(tenure_client_logger logger,
                                               void *data,
                                               uint32_t level);
 
+// Changes the level of the process's logger, if there is one, without waiting for it. Records that
+// are already queued are still delivered.
+tenure_client_status tenure_client_set_log_level(uint32_t level);
+
 #ifdef __cplusplus
 }  // extern "C"
 #endif  // __cplusplus

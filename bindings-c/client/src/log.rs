@@ -91,8 +91,8 @@ pub unsafe extern "C" fn tenure_client_set_logger(
     level: u32,
 ) -> tenure_client_status {
     call(|| {
-        if logger.is_some() && !(1..=TENURE_CLIENT_LOG_DEBUG as u32).contains(&level) {
-            return Err(Error::argument("`level` must be a tenure_client_log_level"));
+        if logger.is_some() {
+            check_level(level)?;
         }
         let new = logger.map(|logger| {
             // An `AtomicPtr` can be sent to another thread.
@@ -114,6 +114,28 @@ pub unsafe extern "C" fn tenure_client_set_logger(
         }
         Ok(())
     })
+}
+
+/// Changes the level of the process's logger, if there is one, without waiting for it. Records that
+/// are already queued are still delivered.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_set_log_level(level: u32) -> tenure_client_status {
+    call(|| {
+        check_level(level)?;
+        let slot = handles::of_process::<Slot>();
+        let logger = locked(&slot.0);
+        if logger.is_some() {
+            WANTED.store(level, Relaxed);
+        }
+        Ok(())
+    })
+}
+
+fn check_level(level: u32) -> Result {
+    if !(1..=TENURE_CLIENT_LOG_DEBUG as u32).contains(&level) {
+        return Err(Error::argument("`level` must be a tenure_client_log_level"));
+    }
+    Ok(())
 }
 
 /// The process's current logger, if there is one.

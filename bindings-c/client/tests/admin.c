@@ -172,6 +172,17 @@ static void a_logger_gets_its_levels_until_it_is_replaced(void)
     REQUIRE(once.records == 1);
 }
 
+static void the_level_of_a_logger_can_change(void)
+{
+    static tally seen;
+    EXPECT(INVALID_ARGUMENT, tenure_client_set_log_level(0));
+    OK(tenure_client_set_logger(count, &seen, TENURE_CLIENT_LOG_ERROR));
+    OK(tenure_client_set_log_level(TENURE_CLIENT_LOG_DEBUG));
+    OK(tenure_client_release(take(store, "logged", NULL)));
+    OK(tenure_client_set_logger(NULL, NULL, 0));
+    REQUIRE(seen.most_detailed == TENURE_CLIENT_LOG_DEBUG);
+}
+
 int main(int argc, char **argv)
 {
     REQUIRE(argc == 2);
@@ -183,6 +194,7 @@ int main(int argc, char **argv)
     a_permit_is_broken_by_its_slot_and_token();
     the_schema_is_sql();
     a_logger_gets_its_levels_until_it_is_replaced();
+    the_level_of_a_logger_can_change();
     OK(tenure_client_close(store));
     return 0;
 }
