@@ -120,18 +120,18 @@ fn as_text(figures: &mut String, benchmark: Benchmark) -> Result<()> {
     Ok(())
 }
 
-/// Returns the command that runs a program of `tenure-bench`. All have the same features, so that
-/// they share one build.
-fn program(name: &str) -> Command {
-    let mut bench = cargo(["run", "--release", "--quiet", "--locked", "--package=tenure-bench"]);
-    bench.args(["--features=rslock", "--bin", name, "--"]);
-    bench
+/// Builds a program of `tenure-bench`, and returns the command that runs it. All have the same
+/// features, so that they share one build.
+fn program(name: &str) -> Result<Command> {
+    let mut build = cargo(["build", "--release", "--quiet", "--locked", "--package=tenure-bench"]);
+    run(build.args(["--features=rslock", "--bin", name]))?;
+    Ok(command(target().join("release").join(name)))
 }
 
 /// Runs a program of `tenure-bench` on a server of its own.
 fn on_server(server: &str, name: &str, printed: &mut String) -> Result<()> {
     let (_server, url) = servers::start(server)?;
-    record(program(name).env("TENURE_STORE", url), printed)
+    record(program(name)?.env("TENURE_STORE", url), printed)
 }
 
 /// Measures many tasks of one process, on Redis and on a PostgreSQL with real flushes.
@@ -139,7 +139,7 @@ fn many_names(printed: &mut String) -> Result<()> {
     printed.push_str("| client | tasks | delay | pairs/s | the peer's | ratio | least to most |\n");
     printed.push_str("|---|---|---|---|---|---|---|\n");
     let mut run_on = |name: &str, port: u16| {
-        record(program("names").args([name, &url(name, &[port]), &port.to_string()]), printed)
+        record(program("names")?.args([name, &url(name, &[port]), &port.to_string()]), printed)
     };
 
     let (redis, _) = servers::start("redis")?;
@@ -157,7 +157,7 @@ fn many_callers(printed: &mut String) -> Result<()> {
     let programs = callers::build(folder.path())?;
     let (redis, url) = servers::start("redis")?;
     for (language, callers) in programs {
-        let mut bench = program("names");
+        let mut bench = program("names")?;
         bench.args([language, &url, &redis.port().to_string()]);
         record(&mut wrap(bench, &callers), printed)?;
     }
@@ -181,7 +181,7 @@ fn fleet(printed: &mut String) -> Result<()> {
 /// Runs one mode of the program `fleet` on Redis, and on a PostgreSQL with real flushes.
 fn fleet_rows(mode: &str, printed: &mut String) -> Result<()> {
     let mut run_on = |title: &str, url: &str, pid: u32| {
-        record(program("fleet").args([mode, title, url, &pid.to_string()]), printed)
+        record(program("fleet")?.args([mode, title, url, &pid.to_string()]), printed)
     };
 
     let (redis, redis_url) = servers::start("redis")?;
@@ -236,7 +236,7 @@ fn in_python(printed: &mut String) -> Result<()> {
     let (redis, url) = servers::start("redis")?;
     bench.arg(url);
 
-    let mut relay = program("delayed");
+    let mut relay = program("delayed")?;
     relay.arg(redis.port().to_string());
     record(&mut wrap(relay, &bench), printed)
 }
@@ -245,13 +245,13 @@ fn in_python(printed: &mut String) -> Result<()> {
 fn hand_offs(printed: &mut String) -> Result<()> {
     let (_redis, redis) = servers::start("redis")?;
     let (_postgres, postgres) = servers::start("postgres")?;
-    let mut bench = program("contended");
+    let mut bench = program("contended")?;
     record(bench.args([format!("fair-queue={redis}"), format!("advisory={postgres}")]), printed)
 }
 
 /// Measures hand-offs on each server, and compares them with other libraries.
 fn contended(printed: &mut String) -> Result<()> {
-    let mut bench = program("contended");
+    let mut bench = program("contended")?;
     bench.env("TENURE_PYTHON", setup::python()?);
     setup::require("long")?;
     bench.env("NODE_PATH", setup::node_packages());
@@ -282,7 +282,7 @@ fn lite_contention(printed: &mut String) -> Result<()> {
 fn on_redis_and_postgres(binary: &str, printed: &mut String) -> Result<()> {
     for (title, name) in [("Redis", "redis"), ("PostgreSQL", "postgres")] {
         let (server, url) = servers::start(name)?;
-        record(program(binary).args([title, &url, &server.port().to_string()]), printed)?;
+        record(program(binary)?.args([title, &url, &server.port().to_string()]), printed)?;
     }
     Ok(())
 }
@@ -292,7 +292,7 @@ fn sharing(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
     let (zookeeper, _) = servers::start("zookeeper")?;
-    let mut bench = program("sharing");
+    let mut bench = program("sharing")?;
     bench.args([redis.port(), zookeeper.port()].map(|port| port.to_string()));
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
@@ -301,7 +301,7 @@ fn sharing(printed: &mut String) -> Result<()> {
 fn crowd(printed: &mut String) -> Result<()> {
     setup::require("ci")?;
     let (redis, _) = servers::start("redis")?;
-    let mut bench = program("crowd");
+    let mut bench = program("crowd")?;
     bench.arg(redis.port().to_string());
     record(bench.env("NODE_PATH", root().join("bindings-wasm/node_modules")), printed)
 }
@@ -322,7 +322,7 @@ fn throttled(printed: &mut String) -> Result<()> {
     ] {
         let (server, url) = servers::start(name)?;
         let arguments = [title, &(url + options), &server.pid().to_string(), percent];
-        record(program("throttled").args(arguments), printed)?;
+        record(program("throttled")?.args(arguments), printed)?;
     }
     Ok(())
 }
