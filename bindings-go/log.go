@@ -29,13 +29,15 @@ var libraryLevel struct {
 //
 // A loss is logged as an error, a failed renewal and the grace period as warnings, and grants and
 // releases at the debug level. Renewals do not wait for the handler. If the handler enables the debug
-// level later, that takes effect at the next connect, acquire or release.
+// level later, that takes effect at the next connect, acquire or campaign.
 //
 // A wait that has lasted one TTL is a warning. Each request ends with the debug message "request
 // ended", whose attributes are lock, outcome, and the integers waited_ms and held_ms.
 func SetLogger(logger *slog.Logger) {
 	chosenLogger.Store(logger)
-	followLogLevel()
+	if load() == nil {
+		followLogLevel()
+	}
 }
 
 func logger() *slog.Logger {
@@ -46,9 +48,6 @@ func logger() *slog.Logger {
 }
 
 func installLogger() error {
-	libraryLevel.Lock()
-	defer libraryLevel.Unlock()
-	libraryLevel.hasDebug.Store(false)
 	return invoke(func(*arena) status {
 		return C.tenure_client_set_logger(C.tenure_client_logger(C.tenureGoLog), nil, C.TENURE_CLIENT_LOG_INFO)
 	})
@@ -57,22 +56,24 @@ func installLogger() error {
 // followLogLevel asks for debug records only while the handler wants them. Each request makes
 // several, which cost time, and can crowd a warning out of the library's queue.
 func followLogLevel() {
-	wantsDebug := logger().Enabled(context.Background(), slog.LevelDebug)
-	if libraryLevel.hasDebug.Load() == wantsDebug {
+	if libraryLevel.hasDebug.Load() == wantsDebug() {
 		return
-	}
-
-	level := C.uint32_t(C.TENURE_CLIENT_LOG_INFO)
-	if wantsDebug {
-		level = C.TENURE_CLIENT_LOG_DEBUG
 	}
 
 	libraryLevel.Lock()
 	defer libraryLevel.Unlock()
+	// Another goroutine may have replaced the logger meanwhile.
+	hasDebug := wantsDebug()
+	level := C.uint32_t(C.TENURE_CLIENT_LOG_INFO)
+	if hasDebug {
+		level = C.TENURE_CLIENT_LOG_DEBUG
+	}
 	// It fails only for an invalid level.
 	C.tenure_client_set_log_level(level)
-	libraryLevel.hasDebug.Store(wantsDebug)
+	libraryLevel.hasDebug.Store(hasDebug)
 }
+
+func wantsDebug() bool { return logger().Enabled(context.Background(), slog.LevelDebug) }
 
 //export tenureGoLog
 func tenureGoLog(_ unsafe.Pointer, record *C.tenure_client_log_record) {

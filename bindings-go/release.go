@@ -54,7 +54,6 @@ func (l *Lease) finish(release func(*arena, completion) status, cancelled error)
 		<-l.ended
 		return errReleased
 	}
-	followLogLevel()
 	l.endErr = l.explain((<-start(release)).err)
 	if cancelled != nil && l.logUnconfirmed(l.endErr) == nil {
 		l.endErr = cancelled
