@@ -47,9 +47,9 @@ class BaseLease(BlockManager):
     """
 
     # It is set by the first call of `fenced`.
-    _fenced: LeaseState | None = None
+    _fenced: Optional[LeaseState] = None
     # The exception that was being handled when a helper, such as an `ExitStack`, entered the block.
-    _handled_at_entry: BaseException | None = None
+    _handled_at_entry: Optional[BaseException] = None
 
     def __init__(self, native: _native.Lease, target: Prepared, use: Use) -> None:
         self._native = native
