@@ -49,7 +49,8 @@ pub(crate) async fn shows_pooler(session: &Session, pid: Option<i32>) -> bool {
     pid != announced_pid(session.client()).await
 }
 
-/// Returns whether `session` is pinned. With a `limit`, a slow or failed probe counts as unpinned.
+/// Returns whether `session` is pinned. With a `limit`, it counts as unpinned if the probe fails, or
+/// if a second backend takes longer than that.
 async fn prove(
     session: &Session,
     BackendInfo { pid, is_proxied }: BackendInfo,
@@ -65,45 +66,45 @@ async fn prove(
             return Ok(is_only);
         }
     }
-    let probe = async {
-        let sender = Session::open(session.address(), ()).await?;
-        hears_while_idle(session, &sender, pid).await.map_err(failed)
+    let Some(pid) = pid else { return Ok(false) };
+
+    let Some(limit) = limit else {
+        let Some(sender) = open_sender(session, pid).await? else { return Ok(false) };
+        return hears_while_idle(session, &sender, pid).await.map_err(failed);
     };
-    match limit {
-        Some(limit) => Ok(matches!(timeout(limit, probe).await, Ok(Ok(true)))),
-        None => probe.await,
-    }
+    let Ok(Ok(Some(sender))) = timeout(limit, open_sender(session, pid)).await else {
+        return Ok(false);
+    };
+    // A slow notification does not show a pooler: it waits for the commit of each earlier one, which
+    // may be waiting for a standby.
+    Ok(hears_while_idle(session, &sender, pid).await.unwrap_or(false))
+}
+
+/// Opens a second session. Returns `None` if it reaches the backend `pid` too, which is then shared.
+async fn open_sender(session: &Session, pid: i32) -> Result<Option<Session>, StoreError> {
+    let sender = Session::open(session.address(), ()).await?;
+    let reached =
+        backend(&sender).await.map_err(|error| not_connected(session.address(), &error))?;
+    Ok((reached != Some(pid)).then_some(sender))
 }
 
 /// Returns whether the idle `session` receives a notification that `sender` sends to its backend.
-async fn hears_while_idle(
-    session: &Session,
-    sender: &Session,
-    pid: Option<i32>,
-) -> Result<bool, Error> {
-    let Some(number) = pid else { return Ok(false) };
-
-    // If both sessions reach the same backend, it is shared.
-    if backend(sender).await? == pid {
-        return Ok(false);
-    }
-
+async fn hears_while_idle(session: &Session, sender: &Session, pid: i32) -> Result<bool, Error> {
     // Send a random payload up to three times, and wait longer each time.
     session.client().batch_execute(LISTEN).await?;
     let mut pinned = false;
     for wait in [20, 200, 2000].map(Duration::from_millis) {
         let payload = RandomState::new().hash_one(()).to_string();
         let mut heard = session.notifications();
-        let notify =
-            format!("{ON_PRIMARY}SELECT pg_notify('tenure_v1_probe_{number}', '{payload}')");
+        let notify = format!("{ON_PRIMARY}SELECT pg_notify('tenure_v1_probe_{pid}', '{payload}')");
         sender.client().batch_execute(&notify).await?;
         let arrived = timeout(wait, heard.wait_for(|heard| *heard == payload));
         pinned = arrived.await.is_ok_and(|heard| heard.is_ok());
         // Try again only if the session may be pinned and was merely slow: it still has its backend
         // in two more statements, and the notification has arrived by then.
         if pinned
-            || backend(session).await? != pid
-            || backend(session).await? != pid
+            || backend(session).await? != Some(pid)
+            || backend(session).await? != Some(pid)
             || *heard.borrow() != payload
         {
             break;

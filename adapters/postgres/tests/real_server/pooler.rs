@@ -3,7 +3,7 @@
 
 use futures_util::future::join_all;
 use tenure_core::{Failure, Reply, Waiting};
-use tenure_postgres::{PostgresAdvisoryStore, PostgresStore};
+use tenure_postgres::{PostgresAdvisoryStore, PostgresStore, init};
 use tenure_servers::{Server, postgres};
 use tenure_store::{ConnectError, Inspection, Store as _};
 use tokio::{
@@ -14,7 +14,7 @@ use tokio::{
 use crate::{
     advisory::held,
     asking::*,
-    database::{Database, client},
+    database::{Database, client, url},
 };
 
 /// Starts PgBouncer in front of the database's server, with this `pool_mode`.
@@ -112,6 +112,33 @@ async fn a_transaction_pooler_that_announces_its_backends_id_is_still_a_pooler()
     let leases = PostgresStore::connect(&url).await.unwrap();
     assert_eq!(leases.profile().waiting, Waiting::Poll);
     assert_eq!(backend().await, before);
+}
+
+#[tokio::test]
+async fn a_proxy_is_no_pooler_while_a_commit_that_notifies_waits_for_its_standby() {
+    let settings = [("synchronous_standby_names", "*"), ("synchronous_commit", "local")];
+    let server = postgres::start(&settings).unwrap();
+    let direct = url(server.port(), "postgres");
+    init(&direct).await.unwrap();
+    let (writer, observer) = (client(&direct).await, client(&direct).await);
+    let count = async |condition: &str| {
+        let query = format!("SELECT FROM pg_stat_activity WHERE {condition}");
+        observer.query(&query, &[]).await.unwrap().len()
+    };
+
+    let write = "SET synchronous_commit = on; CREATE TABLE written (); NOTIFY others";
+    tokio::spawn(async move { writer.batch_execute(write).await });
+    in_time(async { while count("wait_event = 'SyncRep'").await == 0 {} }).await;
+
+    let proxy = tenure_servers::Proxy::start(server.port()).await.unwrap();
+    let proxied = url(proxy.port(), "postgres") + "?connect_timeout=120";
+    let end_outage = async {
+        let has_waited = "wait_event = 'object' AND query_start < now() - interval '2 s'";
+        in_time(async { while count(has_waited).await == 0 {} }).await;
+        count("CASE WHEN wait_event = 'SyncRep' THEN pg_cancel_backend(pid) END").await
+    };
+    let (store, _) = tokio::join!(PostgresStore::connect(&proxied), end_outage);
+    assert_eq!(store.unwrap().profile().waiting, Waiting::PollAndWatch);
 }
 
 #[tokio::test]
