@@ -72,7 +72,8 @@ fn the_page_lists_every_exit_code() {
 fn the_page_lists_every_variable_that_the_sources_name() {
     // The command does not run on Windows.
     let table = section("Environment variables") + "`COMPUTERNAME` `APPDATA`";
-    let adapters = fs::read_dir(root().join("adapters")).unwrap().map(|it| it.unwrap().path());
+    let children = |folder| fs::read_dir(root().join(folder)).unwrap().map(|it| it.unwrap().path());
+    let adapters = children("adapters").chain(children("adapters/stores"));
     let folders = adapters.chain([root().join("cli")]).map(|folder| folder.join("src"));
     let names: Vec<_> = folders.flat_map(|folder| variables_below(&folder)).collect();
     assert!(["PGPASSWORD", "TENURE_SLOT"].iter().all(|it| names.iter().any(|name| name == it)));

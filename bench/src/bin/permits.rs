@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use redis::{Connection, cmd};
 
 const REFERENCE: &str =
-    include_str!("../../../adapters/redis/tests/real_server/scripts/reference/permit.lua");
+    include_str!("../../../adapters/stores/redis/tests/real_server/scripts/reference/permit.lua");
 const CURRENT: &str = include_str!("../../../adapters/dialects/tests/assembled_scripts/permit.lua");
 
 const LIMITS: [usize; 3] = [4, 50, 128];

@@ -1,4 +1,4 @@
-// Publishes and reads a leader's value on a majority of nodes, as adapters/redis/src/redlock/leaders.rs does.
+// Publishes and reads a leader's value on a majority of nodes, as adapters/stores/redis/src/redlock/leaders.rs does.
 import { StoreError, isPermanent } from "../base/errors.js";
 import type { Leaders, Leading, Sight } from "../base/store.js";
 

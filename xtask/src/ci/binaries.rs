@@ -15,8 +15,8 @@ use crate::shell::{WORKSPACE, cargo, output, root, source_files};
 /// others.
 const OTHER_PLATFORMS: [&str; 3] = [
     "cli/tests/process_group.rs",
-    "adapters/file/src/platform/windows/",
-    "adapters/file/tests/windows.rs",
+    "adapters/stores/file/src/platform/windows/",
+    "adapters/stores/file/tests/windows.rs",
 ];
 
 /// One test binary.

@@ -45,7 +45,7 @@ pub(super) const DIALECTS: &str = "tenure-dialects";
 const RANDOM: &str = "tests/verification/sim/src/random.rs";
 
 /// The part of the etcd adapter that the simulator of shared locks compiles.
-const ETCD_ATTEMPTS: &str = "adapters/etcd/src/attempts";
+const ETCD_ATTEMPTS: &str = "adapters/stores/etcd/src/attempts";
 
 /// A small workspace with one simulator and all of its mutants.
 pub(super) struct MutatedCopy {

@@ -34,7 +34,7 @@ impl Executable {
         let mut build = cargo(["test", "--no-run", "--locked", "--message-format=json"]);
         build.args(shell::selection(&[format!("--package=tenure-{store}")]));
         let messages = shell::output(build.args(["--test", target]))?;
-        let crate_folder = root().join("adapters").join(store);
+        let crate_folder = root().join("adapters/stores").join(store);
         let executable = |line: &str| {
             let message: serde_json::Value = serde_json::from_str(line).ok()?;
             let manifest = PathBuf::from(message.get("manifest_path")?.as_str()?);

@@ -3,7 +3,7 @@
 //! The adapter's module `attempts` is compiled into this crate. It sends its operations through a
 //! `Transport`, which is implemented here for every simulated network, or [`Wire`].
 
-#[path = "../../../../adapters/etcd/src/attempts/mod.rs"]
+#[path = "../../../../adapters/stores/etcd/src/attempts/mod.rs"]
 #[expect(dead_code, reason = "the rest of the adapter uses more of it")]
 mod attempts;
 
