@@ -4,10 +4,8 @@ use std::{future::poll_fn, mem, sync::Arc, task::Poll};
 
 use pyo3::prelude::*;
 use tenure::{ErrorKind, testing::explorer};
-use tenure_dialects::{
-    pauses::{Action, Ending, Language, Options, Point, Side},
-    record::Id,
-};
+use tenure_dialects::record::Id;
+use tenure_pauses::{Action, Ending, Language, Options, Point, Side};
 
 use crate::{
     convert::duration,

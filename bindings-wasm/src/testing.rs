@@ -7,9 +7,7 @@
 use alloc::string::String;
 
 use tenure_core::Token;
-use tenure_dialects::pauses::{
-    Action, Ending, Event, Exploration, Grant, Language, Options, Point, Side,
-};
+use tenure_pauses::{Action, Ending, Event, Exploration, Grant, Language, Options, Point, Side};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{

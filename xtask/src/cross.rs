@@ -20,11 +20,10 @@ pub(crate) fn steps(report: &mut Report) {
 }
 
 /// Builds for the target `name`, without features and with all of them. The C library is built only
-/// without, because its one feature is `std`.
+/// without, because its one feature is `std`. The crates that need an allocator are built only with.
 pub(crate) fn build_for(name: &str) -> Result<()> {
     build(name, "core", &["-p", "tenure-c", "--no-default-features"])?;
-    // The dialects' feature `pauses` needs an allocator.
-    build(name, "core,alloc", &["--all-features"])
+    build(name, "core,alloc", &["-p", "tenure-pauses", "--all-features"])
 }
 
 fn build(name: &str, libraries: &str, features: &[&str]) -> Result<()> {

@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 
-#[cfg(any(test, feature = "pauses"))]
+#[cfg(test)]
 extern crate alloc;
 #[cfg(test)]
 extern crate std;
@@ -19,9 +19,6 @@ mod late_requests;
 pub mod mysql;
 #[doc(hidden)]
 pub mod page;
-#[cfg(feature = "pauses")]
-#[doc(hidden)]
-pub mod pauses;
 pub mod places;
 pub mod postgres;
 pub mod readers;

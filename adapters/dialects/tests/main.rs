@@ -5,8 +5,6 @@ extern crate alloc;
 mod endpoint;
 mod fenced;
 mod marks;
-#[cfg(feature = "pauses")]
-mod pauses;
 mod permits;
 mod readers;
 mod redis_client;

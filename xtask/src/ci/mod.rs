@@ -23,9 +23,10 @@ use crate::{
 };
 
 /// The packages whose tests need no server.
-pub(crate) const QUICK_PACKAGES: [&str; 11] = [
+pub(crate) const QUICK_PACKAGES: [&str; 12] = [
     "tenure-core",
     "tenure-dialects",
+    "tenure-pauses",
     "tenure-store",
     "tenure-memory",
     "tenure-file",

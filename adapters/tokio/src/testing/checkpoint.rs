@@ -8,7 +8,7 @@ use std::{
     task::Poll,
 };
 
-use tenure_dialects::pauses::Point;
+use tenure_pauses::Point;
 use tenure_support::locked;
 use tokio::sync::oneshot;
 

@@ -17,7 +17,7 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, future::LocalBoxFuture, stream::FuturesUnordered};
-use tenure_dialects::pauses::{Action, Ending, Options, Side};
+use tenure_pauses::{Action, Ending, Options, Side};
 use tenure_store::Store;
 
 use super::{

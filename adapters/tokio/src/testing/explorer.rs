@@ -4,8 +4,8 @@
 use std::sync::{Arc, Mutex};
 
 use tenure_core::{Instant, Waiting};
-use tenure_dialects::pauses::{Action, Exploration, Options, Side};
 use tenure_memory::MemoryStore;
+use tenure_pauses::{Action, Exploration, Options, Side};
 use tenure_store::{Clock, ConnectError, Store, StoreAddress, StoreError, SystemClock};
 use tenure_support::locked;
 use tokio::sync::Notify;

@@ -3,7 +3,7 @@
 
 use std::{error::Error, fmt};
 
-use tenure_dialects::pauses::Ending;
+use tenure_pauses::Ending;
 
 /// How a function under test has ended.
 ///

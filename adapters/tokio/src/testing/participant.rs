@@ -7,8 +7,8 @@ use std::{
 };
 
 use tenure_core::{Nonce, Token};
-use tenure_dialects::pauses::{Ending, Event, Exploration, Grant, Point, Side};
 use tenure_memory::MemoryStore;
+use tenure_pauses::{Ending, Event, Exploration, Grant, Point, Side};
 use tenure_store::{LockName, Notices};
 use tenure_support::locked;
 use tokio::sync::Notify;

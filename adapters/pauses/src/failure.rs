@@ -9,7 +9,7 @@ use alloc::{
 };
 use core::time::Duration;
 
-use super::{
+use crate::{
     Action, Ending, Language, Options, Side, coverage::Coverage, run::Run, schedule::Plan,
     timeline::printable,
 };
@@ -19,7 +19,7 @@ const LOSS_IS_NO_ROLLBACK: &str = "A lost lease does not mean that nothing was w
 
 /// Why the test failed. `summary` has the message of each variant.
 #[derive(Debug)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     Check(String),
     Error(Side, String),
     Deadlock,
@@ -37,7 +37,7 @@ pub(super) enum Failure {
 
 impl Failure {
     /// Explains the failure with the timeline of `run`, which is the latest.
-    pub(super) fn explain(&self, run: &Run, options: &Options) -> Action {
+    pub(crate) fn explain(&self, run: &Run, options: &Options) -> Action {
         let replay = match run.plan {
             Plan::Paused(schedule) if run.has_paused_first && self.belongs_to_schedule() => {
                 Some(schedule.to_string())

@@ -8,7 +8,7 @@ use alloc::{
 };
 use core::fmt;
 
-use super::{Grant, Side};
+use crate::{Grant, Side};
 
 /// Longer labels and errors are cut, so that each step stays on one line.
 const MAX_TEXT_CHARS: usize = 110;
@@ -17,7 +17,7 @@ const MAX_TEXT_CHARS: usize = 110;
 const MAX_STEPS_SHOWN: usize = 300;
 
 #[derive(Debug, Default)]
-pub(super) struct Timeline(Vec<Step>);
+pub(crate) struct Timeline(Vec<Step>);
 
 #[derive(Debug)]
 struct Step {
@@ -29,7 +29,7 @@ struct Step {
 impl Timeline {
     /// Adds a step of `side`, which holds `grants`. `text` is shown after the side's letter, A or
     /// B.
-    pub(super) fn add(&mut self, side: Side, grants: &[Grant], text: String) {
+    pub(crate) fn add(&mut self, side: Side, grants: &[Grant], text: String) {
         let numbers: Vec<_> = grants.iter().map(|grant| grant.token.to_string()).collect();
         let tokens = match numbers.as_slice() {
             [] => String::new(),
@@ -57,7 +57,7 @@ impl fmt::Display for Timeline {
 }
 
 /// Returns `text` as one short line that is safe for a terminal.
-pub(super) fn one_line(text: &str) -> String {
+pub(crate) fn one_line(text: &str) -> String {
     let words: Vec<_> = text.split_whitespace().collect();
     let mut line = printable(&words.join(" "));
 
@@ -69,7 +69,7 @@ pub(super) fn one_line(text: &str) -> String {
 }
 
 /// Escapes control characters other than line feeds.
-pub(super) fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     let mut escaped = String::new();
     for character in text.chars() {
         if character.is_control() && character != '\n' {

@@ -5,13 +5,13 @@
 
 use core::fmt;
 
-use super::party::Party;
+use crate::party::Party;
 
 /// How far an exploration has come.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Coverage {
+pub(crate) struct Coverage {
     /// How many schedules have run.
-    pub(super) done: u32,
+    pub(crate) done: u32,
     /// Known once both functions have run without a pause.
     size: Option<Size>,
 }
@@ -30,7 +30,7 @@ struct Size {
 
 impl Coverage {
     /// Records the points of a run without a pause.
-    pub(super) const fn measure(&mut self, first: &Party, rival: &Party, is_replay: bool) {
+    pub(crate) const fn measure(&mut self, first: &Party, rival: &Party, is_replay: bool) {
         self.size = Some(Size {
             points: first.points_passed,
             rival_points: rival.points_passed,
@@ -41,7 +41,7 @@ impl Coverage {
     }
 
     /// Records that all schedules for one point of the work have run.
-    pub(super) const fn finish_point(&mut self, is_under_lock: bool) {
+    pub(crate) const fn finish_point(&mut self, is_under_lock: bool) {
         if let Some(size) = &mut self.size {
             size.pauses_left = size.pauses_left.saturating_sub(if is_under_lock { 2 } else { 1 });
             size.finished = self.done;
@@ -49,7 +49,7 @@ impl Coverage {
     }
 
     /// Returns the coverage within a limit. The one run beyond it has only shown that there are more.
-    pub(super) fn within(self, limit: u32) -> Self {
+    pub(crate) fn within(self, limit: u32) -> Self {
         Self { done: self.done.min(limit), ..self }
     }
 }

@@ -7,7 +7,7 @@
 use alloc::{format, string::String};
 use core::time::Duration;
 
-use super::{
+use crate::{
     Action, Ending, Event, Options, Point, Side,
     blocking::BlockDetector,
     coverage::Coverage,

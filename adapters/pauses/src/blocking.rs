@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use super::{Action, Options};
+use crate::{Action, Options};
 
 /// The pause between two calls of the user's callback.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -20,7 +20,7 @@ const MAX_COUNTED_WAIT: Duration = Duration::from_millis(50);
 
 /// Detects a blocked side, through the user's callback or by a timeout.
 #[derive(Debug)]
-pub(super) struct BlockDetector {
+pub(crate) struct BlockDetector {
     /// Whether the user has supplied a callback.
     can_ask: bool,
     blocked_after: Option<Duration>,
@@ -46,7 +46,7 @@ enum State {
 impl BlockDetector {
     /// Creates a detector. `slowest_step` is the longest time between two points when neither side
     /// could be blocked.
-    pub(super) fn new(options: &Options, slowest_step: Duration) -> Self {
+    pub(crate) fn new(options: &Options, slowest_step: Duration) -> Self {
         // With a callback there is no default timeout, so that the verdict does not depend on the
         // machine's speed.
         let default = if options.can_ask { None } else { Some(DEFAULT_BLOCKED_AFTER) };
@@ -61,22 +61,22 @@ impl BlockDetector {
         }
     }
 
-    pub(super) const fn can_ask(&self) -> bool {
+    pub(crate) const fn can_ask(&self) -> bool {
         self.can_ask
     }
 
-    pub(super) const fn longest_silence(&self) -> Duration {
+    pub(crate) const fn longest_silence(&self) -> Duration {
         self.longest_silence
     }
 
     /// Resets the detection, because a side has made progress. A pending answer will be ignored.
-    pub(super) const fn reset(&mut self) {
+    pub(crate) const fn reset(&mut self) {
         self.silence = Duration::ZERO;
         self.state = State::Unknown;
     }
 
     /// Records the callback's answer.
-    pub(super) fn answered(&mut self, is_blocked: bool) {
+    pub(crate) fn answered(&mut self, is_blocked: bool) {
         if is_blocked && self.state == State::Asked {
             self.state = State::Blocked;
         }
@@ -84,7 +84,7 @@ impl BlockDetector {
 
     /// Returns the driver's next action, which is to ask the callback or to wait. Returns `None` if
     /// the running side is blocked.
-    pub(super) fn investigate(&mut self, now: Duration) -> Option<Action> {
+    pub(crate) fn investigate(&mut self, now: Duration) -> Option<Action> {
         self.count_last_wait(now);
 
         let has_timed_out = self.blocked_after.is_some_and(|limit| self.silence >= limit);
@@ -101,7 +101,7 @@ impl BlockDetector {
     }
 
     /// Waits for a side that cannot be blocked, and measures how long its step takes.
-    pub(super) fn measure(&mut self, now: Duration) -> Action {
+    pub(crate) fn measure(&mut self, now: Duration) -> Action {
         self.count_last_wait(now);
         self.begin_wait(now)
     }

@@ -10,11 +10,13 @@
     reason = "a test fails by its panic"
 )]
 
+extern crate alloc;
+
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use tenure_core::Token;
-use tenure_dialects::pauses::{self, Action, Ending, Event, Exploration, Grant, Options, Side};
+use tenure_pauses::{Action, Ending, Event, Exploration, Grant, Options, Side};
 
 /// One instruction of a side's script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,9 +156,9 @@ impl Simulation {
             }
             Some(step @ (Point | OwnPoint)) => {
                 let point = if *step == Point {
-                    pauses::Point::User("point")
+                    tenure_pauses::Point::User("point")
                 } else {
-                    pauses::Point::Own("own")
+                    tenure_pauses::Point::Own("own")
                 };
                 world.points += 1;
                 if !self.exploration.reach(side, point) {

@@ -7,11 +7,9 @@
 //! An [`Exploration`] decides which side runs, when the lease expires, and what the verdict is. Its
 //! driver runs the two sides on a memory store, reports what they do, and carries out each
 //! [`Action`].
-#![allow(
-    clippy::exhaustive_enums,
-    clippy::exhaustive_structs,
-    reason = "the module is hidden, and its drivers must handle every case"
-)]
+#![no_std]
+
+extern crate alloc;
 
 mod blocking;
 mod coverage;

@@ -9,7 +9,7 @@
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 use core::time::Duration;
 
-use super::{
+use crate::{
     Action, Ending, Event, Grant, Point, Side,
     blocking::BlockDetector,
     party::{Party, Reached},
@@ -19,19 +19,19 @@ use super::{
 
 /// The state of one run, which decides the driver's next action.
 #[derive(Debug)]
-pub(super) struct Run {
-    pub(super) plan: Plan,
-    pub(super) first: Party,
-    pub(super) rival: Party,
-    pub(super) timeline: Timeline,
-    pub(super) detector: BlockDetector,
+pub(crate) struct Run {
+    pub(crate) plan: Plan,
+    pub(crate) first: Party,
+    pub(crate) rival: Party,
+    pub(crate) timeline: Timeline,
+    pub(crate) detector: BlockDetector,
     /// The side that may pass its points.
-    pub(super) running_side: Side,
+    pub(crate) running_side: Side,
     /// The grants that the first side held when it was paused.
-    pub(super) expired: Vec<Grant>,
-    pub(super) has_paused_first: bool,
-    pub(super) has_paused_rival: bool,
-    pub(super) was_blocked: bool,
+    pub(crate) expired: Vec<Grant>,
+    pub(crate) has_paused_first: bool,
+    pub(crate) has_paused_rival: bool,
+    pub(crate) was_blocked: bool,
     max_points: u32,
     phase: Phase,
     actions: VecDeque<Action>,
@@ -49,7 +49,7 @@ enum Phase {
 }
 
 impl Run {
-    pub(super) fn new(plan: Plan, detector: BlockDetector, max_points: u32) -> Self {
+    pub(crate) fn new(plan: Plan, detector: BlockDetector, max_points: u32) -> Self {
         let mut actions = VecDeque::from([Action::Setup]);
         if plan == Plan::WarmUp && detector.can_ask() {
             actions.push_back(Action::AskIfBlocked);
@@ -72,7 +72,7 @@ impl Run {
         }
     }
 
-    pub(super) const fn party(&self, side: Side) -> &Party {
+    pub(crate) const fn party(&self, side: Side) -> &Party {
         match side {
             Side::First => &self.first,
             Side::Rival => &self.rival,
@@ -80,19 +80,19 @@ impl Run {
     }
 
     /// Returns whether the running side is probably in a loop that never ends.
-    pub(super) const fn has_too_many_points(&self) -> bool {
+    pub(crate) const fn has_too_many_points(&self) -> bool {
         self.party(self.running_side).points_passed >= self.max_points
     }
 
     /// Returns whether each side has been refused a lock, and holds another one.
-    pub(super) fn looks_deadlocked(&self) -> bool {
+    pub(crate) fn looks_deadlocked(&self) -> bool {
         let is_stuck = |party: &Party| party.waits_for_lock && !party.grants.is_empty();
         is_stuck(&self.first) && is_stuck(&self.rival)
     }
 
     /// Records that a side is at a point. Returns whether it may go on at once; otherwise it waits
     /// for [`Action::Resume`].
-    pub(super) fn reach(&mut self, side: Side, point: Point<'_>) -> bool {
+    pub(crate) fn reach(&mut self, side: Side, point: Point<'_>) -> bool {
         self.detector.reset();
         let party = self.party_mut(side);
         party.waits_for_lock = false;
@@ -108,7 +108,7 @@ impl Run {
     }
 
     /// Records an event of one side.
-    pub(super) fn handle(&mut self, side: Side, event: Event) {
+    pub(crate) fn handle(&mut self, side: Side, event: Event) {
         match event {
             Event::Granted(grant) => self.granted(side, grant),
             Event::Released(grant) => {
@@ -128,7 +128,7 @@ impl Run {
     }
 
     /// Returns the driver's next action, or `None` once the run has ended.
-    pub(super) fn next(&mut self, now: Duration) -> Option<Action> {
+    pub(crate) fn next(&mut self, now: Duration) -> Option<Action> {
         while self.actions.is_empty() && self.phase != Phase::Ended {
             self.advance(now);
         }

@@ -8,7 +8,7 @@ use core::fmt;
 
 /// What one run does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Plan {
+pub(crate) enum Plan {
     /// Only the first side runs. It fills the application's caches, so that later runs all send the
     /// same statements.
     WarmUp,
@@ -20,22 +20,22 @@ pub(super) enum Plan {
 
 /// The points at which one run pauses the two sides. Each side's points are counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// The point at which the first side is paused. Its lease then expires, and the rival starts.
-    pub(super) pause: u32,
+    pub(crate) pause: u32,
     /// The point at which the rival is paused. The first side then resumes.
-    pub(super) rival_pause: u32,
+    pub(crate) rival_pause: u32,
     /// Whether the first side learns of its loss when it resumes.
-    pub(super) is_aware: bool,
+    pub(crate) is_aware: bool,
 }
 
 impl Schedule {
     /// The schedule that is tried first. Each pair of points is tried unaware and then aware,
     /// because the failure of a holder that is unaware of its loss is easier to follow.
-    pub(super) const FIRST: Self = Self { pause: 1, rival_pause: 1, is_aware: false };
+    pub(crate) const FIRST: Self = Self { pause: 1, rival_pause: 1, is_aware: false };
 
     /// Parses the form that `Display` writes, such as `3.2.unaware`.
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let point = |digits: &str| digits.parse().ok().filter(|number| *number > 0);
 
         let (pause, rest) = text.split_once('.')?;
@@ -48,15 +48,15 @@ impl Schedule {
         Some(Self { pause: point(pause)?, rival_pause: point(rival_pause)?, is_aware })
     }
 
-    pub(super) const fn aware(self) -> Self {
+    pub(crate) const fn aware(self) -> Self {
         Self { is_aware: true, ..self }
     }
 
-    pub(super) const fn next_rival_pause(self) -> Self {
+    pub(crate) const fn next_rival_pause(self) -> Self {
         Self { rival_pause: self.rival_pause.saturating_add(1), is_aware: false, ..self }
     }
 
-    pub(super) const fn next_pause(self) -> Self {
+    pub(crate) const fn next_pause(self) -> Self {
         Self { pause: self.pause.saturating_add(1), ..Self::FIRST }
     }
 }
