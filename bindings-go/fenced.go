@@ -1,6 +1,6 @@
 package tenure
 
-// #include "stepper.h"
+// #include <tenure_client.h>
 import "C"
 
 import (

@@ -1,32 +1,33 @@
-//! The queue and the dialect of fenced transactions. `tenure._fenced` does the I/O.
+//! The queue and the machine of fenced transactions. `tenure._fenced` does the I/O.
 
-use std::{sync::Mutex, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use pyo3::{
-    exceptions::{PyRuntimeError, PyValueError},
+    exceptions::PyValueError,
     prelude::*,
     pybacked::{PyBackedBytes, PyBackedStr},
     types::PyInt,
 };
 use self_cell::self_cell;
 use tenure::{FenceError, LockName, Token};
-use tenure_dialects::fenced::{
-    self as dialect, Answer, Attempt, Call, Claim, Commits, Error, Isolation, Progress, Server,
-    Stage, Step,
+use tenure_dialects::fenced::{COMMIT_UNKNOWN, Error};
+use tenure_support::{
+    fenced::{
+        self, Action, Answer, Claim, CommitCount, Ending, Holder, Isolation, LeaseState, Outcome,
+        QueuedCall, READER, Request, Server, Stage,
+    },
+    locked,
 };
-use tenure_support::{fenced_queue, locked};
 
 use crate::{convert::duration, operation::Operation, store::to_token};
 
-/// The name of a step, and for a statement its text and values. A failure has its message as the text,
-/// and its kind and the index of its claim as the values. A rollback's value is the stage of the next
-/// transaction.
-type RawStep = (&'static str, String, Vec<String>);
-
-/// The fenced transactions of one lease, or of one name's received tokens, on one database.
-#[pyclass(frozen, weakref, module = "tenure._native")]
+/// The fenced transactions of one lease, or of one name's received tokens.
+#[pyclass(frozen, module = "tenure._native")]
 #[derive(Default)]
-pub(crate) struct FencedQueue(fenced_queue::FencedQueue);
+pub(crate) struct FencedQueue(fenced::FencedQueue);
 
 #[pymethods]
 impl FencedQueue {
@@ -39,47 +40,23 @@ impl FencedQueue {
     /// under the GIL, so a fork cannot leave it locked.
     #[staticmethod]
     fn of_name(key: &str) -> Self {
-        Self(fenced_queue::FencedQueue::of_name(key.as_bytes()))
+        Self(fenced::FencedQueue::of_name(key.as_bytes()))
     }
 
     #[getter]
-    fn has_installed(&self) -> bool {
-        self.0.has_installed()
+    fn id(&self) -> usize {
+        self.0.id()
     }
 
-    fn note_token(&self, token: &Bound<'_, PyInt>) -> crate::error::Result<()> {
-        self.0.note_token(to_token(token)?);
-        Ok(())
-    }
-
-    fn join(&self, timeout: f64) -> FencedPlace {
-        FencedPlace(self.0.join(duration(timeout)))
-    }
-}
-
-// One call's place in the queue.
-#[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct FencedPlace(fenced_queue::Place);
-
-#[pymethods]
-impl FencedPlace {
     fn wait(&self) -> Operation {
         let waiting = self.0.wait();
         Operation::new(async move { Ok(FencedTurn(Mutex::new(Some(waiting.await)))) })
-    }
-
-    fn remaining(&self) -> f64 {
-        self.0.remaining().as_secs_f64()
-    }
-
-    fn timeout_message(&self) -> &'static str {
-        self.0.timeout_message()
     }
 }
 
 // A call's right to run, which it keeps until `end`. The next call in the queue waits for it.
 #[pyclass(frozen, module = "tenure._native")]
-pub(crate) struct FencedTurn(Mutex<Option<fenced_queue::Turn>>);
+pub(crate) struct FencedTurn(Mutex<Option<fenced::Turn>>);
 
 #[pymethods]
 impl FencedTurn {
@@ -88,68 +65,74 @@ impl FencedTurn {
         locked(&self.0).is_none()
     }
 
-    fn begin_block(&self) {
-        if let Some(turn) = &*locked(&self.0) {
-            turn.begin_block();
-        }
-    }
-
     fn end(&self) {
         *locked(&self.0) = None;
     }
 }
 
-/// One call, which takes one or more transactions.
-#[pyclass(module = "tenure._native")]
-pub(crate) struct FencedCall {
-    settings: Settings,
-    progress: Progress,
-    attempt: Option<Attempt>,
+// A block that is running, for the calls inside it.
+#[pyclass(frozen, module = "tenure._native")]
+pub(crate) struct OpenBlock(Arc<fenced::OpenBlock>);
+
+/// What the host does next.
+#[pyclass(frozen, get_all, module = "tenure._native")]
+#[derive(Default)]
+pub(crate) struct FencedAction {
+    kind: &'static str,
+    /// The stage of a `begin`, or the outcome of an `end`.
+    detail: &'static str,
+    /// A statement, the first one of a `begin`, or the message of an `end`.
+    text: String,
+    values: Vec<String>,
+    seconds: f64,
+    /// The name of the lock that an `end` is about.
+    lock: Vec<u8>,
 }
 
-/// What a [`Call`] borrows.
-struct Settings {
-    server: Server,
-    claims: Claims,
-    isolation: Option<Isolation>,
-    idle_timeout: Option<Duration>,
+/// The attributes of a call's `Holder` that its request needs.
+#[derive(FromPyObject)]
+struct HolderFields<'py> {
+    claims: Vec<(PyBackedBytes, u64)>,
+    queue: PyRef<'py, FencedQueue>,
+    ttl: Option<f64>,
+    time_limit: Option<Bound<'py, PyAny>>,
+}
+
+/// The attributes of `Options`.
+#[derive(FromPyObject)]
+struct Options {
+    server: PyBackedStr,
+    database: u64,
+    isolation: Option<PyBackedStr>,
+    timeout: Option<f64>,
+    idle_timeout: Option<f64>,
     is_in_test_transaction: bool,
 }
 
-type ClaimList<'a> = Vec<Claim<'a>>;
+/// One call, which takes one or more transactions.
+#[pyclass(module = "tenure._native")]
+pub(crate) struct FencedCall(Call);
 
 self_cell!(
-    /// Each resource's name and the token to check for it. Every statement needs the whole list, so
-    /// it is built once.
-    struct Claims {
-        owner: Vec<(PyBackedBytes, Token)>,
+    struct Call {
+        owner: Vec<(PyBackedBytes, u64)>,
         #[covariant]
-        dependent: ClaimList,
+        dependent: QueuedCall,
     }
 );
 
 #[pymethods]
 impl FencedCall {
     #[classattr]
-    const DEFAULT_TIMEOUT_IN_TTLS: u32 = dialect::DEFAULT_TIMEOUT_IN_TTLS;
+    const COMMIT_UNKNOWN: &'static str = COMMIT_UNKNOWN;
 
     #[classattr]
-    const DEFAULT_TIMEOUT_WITHOUT_LEASE: f64 = dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE.as_secs_f64();
-
-    #[classattr]
-    const WAIT_SLICE: f64 = dialect::WAIT_SLICE.as_secs_f64();
-
-    #[classattr]
-    const COMMIT_UNKNOWN: &'static str = dialect::COMMIT_UNKNOWN;
-
-    #[classattr]
-    const READER: &'static str = dialect::READER;
+    const READER: &'static str = READER;
 
     /// Returns the message of an error that the client can detect without a statement.
     #[staticmethod]
     fn message(error: &str) -> PyResult<String> {
         let error = match error {
-            "nested" => Error::Nested,
             "aborted" => Error::Aborted,
             "ended" => Error::Ended,
             _ => return Err(PyValueError::new_err("unknown error")),
@@ -157,11 +140,11 @@ impl FencedCall {
         Ok(error.to_string())
     }
 
-    /// Returns what a lost lease's error says about its fenced transactions.
+    /// Returns the end of a lost lease's message, which is about its fenced transactions.
     #[staticmethod]
     fn describe_commits(committed: u64, is_unknown: bool) -> String {
         let committed = committed.try_into().unwrap_or(u32::MAX);
-        Commits { committed, is_unknown }.to_string()
+        CommitCount { has_calls: true, committed, is_unknown }.to_string()
     }
 
     /// Refuses a name or a token that no lock can have.
@@ -174,128 +157,130 @@ impl FencedCall {
 
     #[new]
     fn new(
-        server: &str,
-        tokens: Vec<(PyBackedBytes, u64)>,
-        isolation: Option<&str>,
-        idle_timeout: Option<f64>,
-        is_in_test_transaction: bool,
-        has_installed: bool,
+        holder: HolderFields<'_>,
+        options: Options,
+        open: Vec<PyRef<'_, OpenBlock>>,
     ) -> PyResult<Self> {
-        let to_token = |(name, number)| Some((name, Token::new(number)?));
-        let tokens = tokens.into_iter().map(to_token).collect::<Option<_>>();
-        let tokens = tokens.ok_or_else(|| PyValueError::new_err("a token is out of range"))?;
-        let claims = Claims::new(tokens, |tokens| {
-            tokens.iter().map(|(name, token)| Claim { name, token: *token }).collect()
+        let queue = &holder.queue.0;
+        let kind = holder.ttl.map_or(Holder::Remote, |ttl| queue.lease(duration(ttl)));
+        let open: Vec<_> = open.iter().map(|block| Arc::clone(&block.0)).collect();
+
+        let call = Call::try_new(holder.claims, |claims| {
+            let request = Request {
+                database: Some(options.database),
+                isolation: options.isolation.as_deref().map(to_isolation).transpose()?,
+                timeout: options.timeout.map(duration),
+                idle_timeout: options.idle_timeout.map(duration),
+                can_stop_block: holder.time_limit.is_some(),
+                is_in_test_transaction: options.is_in_test_transaction,
+                ..Request::new(kind, to_claims(claims)?, to_server(&options.server)?)
+            };
+            PyResult::Ok(QueuedCall::new(request, queue, &open))
         });
-        let settings = Settings {
-            server: to_server(server)?,
-            claims,
-            isolation: isolation.map(to_isolation).transpose()?,
-            idle_timeout: idle_timeout.map(duration),
-            is_in_test_transaction,
-        };
-
-        let stage = if has_installed { Stage::Work } else { Stage::Install };
-        Ok(Self { settings, progress: stage.into(), attempt: None })
+        call.map(Self)
     }
 
-    /// Returns the first step of the next transaction.
-    fn start(&mut self, place: &FencedPlace) -> RawStep {
-        let call = self.settings.call();
-        self.progress.newest_token = place.0.newest_token();
-        let (attempt, step) = Attempt::start(&call, self.progress, place.0.remaining());
-        self.attempt = Some(attempt);
-        to_raw(step, &mut self.progress)
+    /// The queue in which it waits.
+    #[getter]
+    fn queue(&self) -> FencedQueue {
+        FencedQueue(self.0.borrow_dependent().queue.clone())
     }
 
-    fn answered(&mut self, cells: Vec<PyBackedStr>, is_autocommit: bool) -> PyResult<RawStep> {
+    fn open_block(&self) -> OpenBlock {
+        OpenBlock(self.0.borrow_dependent().open_block())
+    }
+
+    fn done(&mut self, lease: &str) -> FencedAction {
+        self.step(to_state(lease), Answer::DONE)
+    }
+
+    fn failed(&mut self, lease: &str, code: &str) -> FencedAction {
+        self.step(to_state(lease), Answer::Failed(code))
+    }
+
+    fn cancelled(&mut self, lease: &str) -> FencedAction {
+        self.step(to_state(lease), Answer::Cancelled)
+    }
+
+    /// This takes no state of the lease, because the host prepares its client for the block, and only
+    /// then reads that.
+    fn answered(&mut self, cells: Vec<PyBackedStr>, is_autocommit: bool) -> FencedAction {
         let row: Vec<&str> = cells.iter().map(|cell| &**cell).collect();
-        self.advance(|attempt, call| attempt.next(call, Answer::Done { row: &row, is_autocommit }))
-    }
-
-    fn failed(&mut self, code: &str) -> PyResult<RawStep> {
-        self.advance(|attempt, call| attempt.next(call, Answer::Error(code)))
-    }
-
-    fn after_block(&mut self) -> PyResult<RawStep> {
-        self.advance(Attempt::after_block)
-    }
-
-    fn leaves_commit_unknown(&self, code: &str) -> bool {
-        dialect::leaves_commit_unknown(self.settings.server, code)
+        self.step(LeaseState::Held, Answer::Done { row: &row, is_autocommit })
     }
 }
 
 impl FencedCall {
-    fn advance(
-        &mut self,
-        next: impl for<'a> FnOnce(&mut Attempt, &Call<'a>) -> Step<'a>,
-    ) -> PyResult<RawStep> {
-        let attempt = self.attempt.as_mut();
-        let attempt = attempt.ok_or_else(|| PyRuntimeError::new_err("no attempt has started"))?;
-        let step = next(attempt, &self.settings.call());
-        Ok(to_raw(step, &mut self.progress))
+    fn step(&mut self, lease: LeaseState, answer: Answer<'_>) -> FencedAction {
+        match self.0.with_dependent_mut(|_, call| call.step(&|| lease, answer)) {
+            Action::Wait(duration) => FencedAction::lasting("wait", duration),
+            Action::Pause(duration) => FencedAction::lasting("pause", duration),
+            Action::Begin { stage, first_statement } => {
+                let detail = if stage == Stage::Install { "install" } else { "check" };
+                FencedAction { detail, text: first_statement, ..FencedAction::new("begin") }
+            }
+            Action::Send(query) => {
+                FencedAction { text: query.text, values: query.values, ..FencedAction::new("send") }
+            }
+            Action::RunBlock => FencedAction::new("run_block"),
+            Action::CommitInstall => FencedAction::new("commit_install"),
+            Action::Commit => FencedAction::new("commit"),
+            Action::RollBack => FencedAction::new("roll_back"),
+            Action::End(ending) => self.end(ending),
+        }
+    }
+
+    fn end(&self, Ending { outcome, claim, message, .. }: Ending) -> FencedAction {
+        let text = if let Outcome::Stale(stale) = outcome {
+            FenceError::Stale(stale).to_string()
+        } else {
+            message
+        };
+        let lock = self.0.borrow_dependent().machine.claims()[claim].name.into();
+        FencedAction { detail: name_of(outcome), text, lock, ..FencedAction::new("end") }
     }
 }
 
-impl Settings {
-    fn call(&self) -> Call<'_> {
-        Call {
-            dialect: self.server.dialect(),
-            claims: self.claims.borrow_dependent(),
-            isolation: self.isolation,
-            idle_timeout: self.idle_timeout,
-            enclosing: &[],
-            is_in_test_transaction: self.is_in_test_transaction,
+impl FencedAction {
+    fn new(kind: &'static str) -> Self {
+        Self { kind, ..Self::default() }
+    }
+
+    fn lasting(kind: &'static str, duration: Duration) -> Self {
+        Self { seconds: duration.as_secs_f64(), ..Self::new(kind) }
+    }
+}
+
+const fn name_of(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::Committed => "committed",
+        Outcome::CommitUnknown => "commit_unknown",
+        Outcome::Lost => "lost",
+        Outcome::TimeLimit => "time_limit",
+        Outcome::Stale(_) => "stale",
+        Outcome::Timeout => "timeout",
+        Outcome::NameTooLong => "invalid_argument",
+        Outcome::NotInitialised => "not_initialised",
+        Outcome::Permission => "permission",
+        Outcome::ClientFailed => "client",
+        Outcome::Cancelled | Outcome::BlockFailed | Outcome::NotCommitted | Outcome::Refused => {
+            "misuse"
         }
     }
 }
 
-/// Converts a step, and keeps its progress for the next transaction.
-fn to_raw(step: Step<'_>, progress: &mut Progress) -> RawStep {
-    let name = match step {
-        Step::Send(statement) => {
-            let values = statement.values().map(|value| value.to_string()).collect();
-            return ("send", statement.to_string(), values);
-        }
-        Step::Fail(error) => return failure(error),
-        Step::RunBlock(_) => "run_block",
-        Step::Commit => "commit",
-        Step::CommitAndContinue(next) => {
-            *progress = next;
-            "commit_and_continue"
-        }
-        Step::RollBackAndContinue(next) => {
-            *progress = next;
-            let stage = if next.stage == Stage::Install { "install" } else { "work" };
-            return ("roll_back_and_continue", String::new(), vec![stage.to_owned()]);
-        }
-    };
-    (name, String::new(), Vec::new())
+fn to_claims(tokens: &[(PyBackedBytes, u64)]) -> PyResult<Vec<Claim<'_>>> {
+    let claims =
+        tokens.iter().map(|(name, token)| Some(Claim { name, token: Token::new(*token)? }));
+    claims.collect::<Option<_>>().ok_or_else(|| PyValueError::new_err("a token is out of range"))
 }
 
-fn failure(error: Error) -> RawStep {
-    let kind = match error {
-        Error::Stale { .. } => "stale",
-        Error::Blocked { .. } => "timeout",
-        Error::NameTooLong { .. } => "invalid_argument",
-        Error::NotInitialised => "not_initialised",
-        Error::Permission => "permission",
-        Error::Client => "client",
-        Error::Nested
-        | Error::AlreadyOpen
-        | Error::NoTransaction
-        | Error::InstallUndone
-        | Error::Aborted
-        | Error::Ended
-        | Error::Garbled => "misuse",
-    };
-    let message = if let Error::Stale { stale, .. } = error {
-        FenceError::Stale(stale).to_string()
-    } else {
-        error.to_string()
-    };
-    ("fail", message, vec![kind.to_owned(), error.claim().to_string()])
+fn to_state(name: &str) -> LeaseState {
+    match name {
+        "held" => LeaseState::Held,
+        "past_time_limit" => LeaseState::PastTimeLimit,
+        _ => LeaseState::Ended,
+    }
 }
 
 fn to_server(name: &str) -> PyResult<Server> {

@@ -34,7 +34,7 @@ mod _native {
         connector::Connector,
         election::{Election, Observer},
         events::{EventQueue, has_unlogged_events, log_debug_events},
-        fenced::{FencedCall, FencedPlace, FencedQueue, FencedTurn},
+        fenced::{FencedAction, FencedCall, FencedQueue, FencedTurn, OpenBlock},
         frames::{awaits_instruction, begins_with_statement, is_resumable, place_of},
         lease::Lease,
         lock::Lock,

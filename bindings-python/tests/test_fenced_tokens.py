@@ -1,6 +1,5 @@
 """`tenure.fenced`, which takes a name and a token instead of a lease."""
 
-import gc
 import os
 import warnings
 
@@ -83,10 +82,10 @@ async def test_each_call_installs_its_token_first(client, name):
     event.listen(client.engine, "rollback", lambda _: endings.append("rollback"))
 
     # This reference keeps the queue, as a waiting call would.
-    async with Paused(client, received(name, 1)):
-        queues = list(holders._queues.values())
+    waiting = holders.received_token(name.encode(), 1)
+    await deposit(client, received(name, 1))
     await deposit(client, received(name, 2))
-    assert queues
+    del waiting
     assert endings == ["commit"] * 4
 
 
@@ -103,16 +102,6 @@ async def test_nesting_is_refused_also_with_a_lease_of_that_name(client, memory,
         async with client.fenced(received(f"{name}-other", 1)) as db:
             await client.increment(db, name)
     assert client.database.total(name) == 1
-
-
-@case(BOTH_KINDS)
-async def test_no_queue_outlasts_its_calls(client, name):
-    for number in range(20):
-        async with client.fenced(received(f"{name}-{number}", 1)):
-            pass
-
-    gc.collect()
-    assert [key for key in holders._queues if name in key] == []
 
 
 def test_a_child_that_is_forked_inside_a_block_waits_only_in_the_database(postgres, name):

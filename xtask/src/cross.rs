@@ -23,7 +23,7 @@ pub(crate) fn steps(report: &mut Report) {
 /// without, because its one feature is `std`. The crates that need an allocator are built only with.
 pub(crate) fn build_for(name: &str) -> Result<()> {
     build(name, "core", &["-p", "tenure-c", "--no-default-features"])?;
-    build(name, "core,alloc", &["-p", "tenure-pauses", "--all-features"])
+    build(name, "core,alloc", &["-p", "tenure-fenced", "-p", "tenure-pauses", "--all-features"])
 }
 
 fn build(name: &str, libraries: &str, features: &[&str]) -> Result<()> {

@@ -19,11 +19,12 @@ use crate::{
 
 const USAGE: &str = "usage: `fuzz --seconds N [TARGET] [--record]` or `fuzz --minimise [TARGET]`";
 
-const TARGETS: [&str; 22] = [
+const TARGETS: [&str; 23] = [
     "lease",
     "quorum",
     "election",
     "fence",
+    "fenced",
     "config",
     "resp",
     "redis_conversation",

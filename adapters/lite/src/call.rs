@@ -147,7 +147,7 @@ impl<'a, H: Host, S: Machine, O: Observer> Call<'a, H, S, O> {
 
         #[cfg(feature = "sqlx")]
         if let Some(grant) = &self.grant {
-            return Err(error.with_commits(grant.fenced_queue().commits().count()));
+            return Err(error.with_commits(grant.fenced_queue().commits()));
         }
         Err(error)
     }

@@ -3,9 +3,7 @@ use core::{error, fmt};
 
 use tenure_core::{DenyReason, Failure, LossReason};
 #[cfg(feature = "sqlx")]
-use tenure_dialects::fenced::Commits;
-#[cfg(feature = "sqlx")]
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 
 /// Why a call did not return its work's value. Only with [`Lost`](Self::Lost) may the work have
 /// run.
@@ -98,8 +96,8 @@ impl fmt::Display for Error {
         }
 
         #[cfg(feature = "sqlx")]
-        if let Self::Lost { committed, commit_unknown, has_fenced: true, .. } = *self {
-            write!(f, "; {}", Commits { committed, is_unknown: commit_unknown })?;
+        if let Self::Lost { committed, commit_unknown, has_fenced, .. } = *self {
+            CommitCount { has_calls: has_fenced, committed, is_unknown: commit_unknown }.fmt(f)?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use event_listener::Event;
 use portable_atomic::{AtomicU64, Ordering};
 use tenure_core::{Instant, LeaseConfig, Token};
 #[cfg(feature = "sqlx")]
-use tenure_support::fenced_queue::FencedQueue;
+use tenure_support::fenced::FencedQueue;
 
 use crate::alarm::after;
 

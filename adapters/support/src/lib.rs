@@ -12,11 +12,7 @@ pub mod connecting;
 #[cfg(feature = "events")]
 pub mod events;
 #[doc(hidden)]
-pub mod fenced_commits;
-#[doc(hidden)]
-pub mod fenced_nesting;
-#[doc(hidden)]
-pub mod fenced_queue;
+pub mod fenced;
 mod fork;
 #[cfg(feature = "http")]
 pub mod http;

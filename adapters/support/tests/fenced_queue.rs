@@ -3,11 +3,14 @@
 //! A call waits for its turn in a `FencedQueue`, and then runs a *block*: the application's code in
 //! the fenced transaction.
 
-use std::{cell::RefCell, pin::pin, time::Duration};
+use std::{cell::RefCell, collections::VecDeque, time::Duration};
 
 use futures_util::future::join_all;
-use tenure_support::fenced_queue::FencedQueue;
-use tokio::time::{Instant, sleep, timeout};
+use tenure_core::Token;
+use tenure_support::fenced::{
+    Claim, FencedQueue, LeaseState, Outcome, Query, Request, Row, Runner, Server, Transaction,
+};
+use tokio::time::{Instant, sleep};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SEEDS: u64 = 300;
@@ -42,37 +45,64 @@ impl History {
     }
 }
 
+/// A transaction whose fence has the lowest token.
+struct Fake(Work);
+
+impl Transaction for Fake {
+    type Error = ();
+
+    fn state_of((): &()) -> String {
+        "55P03".to_owned()
+    }
+
+    async fn send(&mut self, query: Query, _: Option<Query>) -> VecDeque<Row<()>> {
+        if matches!(self.0, Work::Blocked) && query.text.contains("INSERT") {
+            sleep(Duration::from_millis(query.values[0].parse().unwrap())).await;
+            return [Err(())].into();
+        }
+        [Ok(["1", "1", "1", "false", "0", "held"].map(String::from).into())].into()
+    }
+
+    async fn commit(self) -> Result<(), ()> {
+        Ok(())
+    }
+
+    async fn roll_back(self) {}
+}
+
 /// Runs call number `index`. The calls start 700 ms apart.
 async fn call(queue: &FencedQueue, history: &RefCell<History>, index: u64, work: Work) {
     sleep(Duration::from_millis(index * 700)).await;
     let joined_at = Instant::now();
-    let place = queue.join(TIMEOUT);
+    let claims = vec![Claim { name: b"orders", token: Token::MIN }];
+    let request = Request::new(queue.lease(TIMEOUT / 2), claims, Server::Postgres);
+    let mut runner = Runner::new(request, queue, || LeaseState::Held);
 
-    let mut waiting = pin!(place.wait());
-    let turn = loop {
-        if let Ok(turn) = timeout(place.remaining(), &mut waiting).await {
-            break turn;
-        }
-        if place.remaining().is_zero() {
-            return history.borrow_mut().record_timeout(joined_at);
-        }
-    };
+    if let Err(failure) = runner.wait_for_turn::<()>().await {
+        assert_eq!(failure.outcome, Outcome::Timeout);
+        return history.borrow_mut().record_timeout(joined_at);
+    }
     assert!(!history.borrow().is_busy, "two calls have the turn");
     history.borrow_mut().is_busy = true;
     history.borrow_mut().turns.push(index);
 
+    let checked = loop {
+        if let Some(checked) = runner.check(async { Ok(Some(Fake(work))) }).await.transpose() {
+            break checked;
+        }
+    };
     match work {
         Work::Block(length) => {
             let longest = history.borrow().longest_successful_wait.max(joined_at.elapsed());
             history.borrow_mut().longest_successful_wait = longest;
 
-            turn.begin_block();
             history.borrow_mut().changed_at = Some(Instant::now());
             sleep(length).await;
+            runner.commit(checked.unwrap()).await.unwrap();
             history.borrow_mut().changed_at = Some(Instant::now());
         }
         Work::Blocked => {
-            sleep(place.remaining()).await;
+            assert_eq!(checked.err().unwrap().outcome, Outcome::Timeout);
             history.borrow_mut().record_timeout(joined_at);
         }
     }

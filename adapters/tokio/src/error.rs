@@ -1,9 +1,8 @@
 use std::{error::Error, fmt, io, time::Duration};
 
 use tenure_core::{Access, ConfigError, LossReason};
-use tenure_dialects::fenced::Commits;
 use tenure_store::{EmptyName, ErrorKind, LockName, StoreError, Unmet};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 
 use crate::context::Contended;
 
@@ -241,11 +240,8 @@ impl fmt::Display for Lost {
             _ => "the reason is unknown",
         })?;
 
-        if self.has_fenced {
-            let commits = Commits { committed: self.committed, is_unknown: self.commit_unknown };
-            write!(f, "; {commits}")?;
-        }
-        Ok(())
+        let Self { has_fenced: has_calls, committed, commit_unknown: is_unknown, .. } = *self;
+        CommitCount { has_calls, committed, is_unknown }.fmt(f)
     }
 }
 

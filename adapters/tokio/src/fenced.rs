@@ -1,16 +1,16 @@
 //! Fenced transactions in PostgreSQL, for each kind of guard.
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
 use tenure_core::LossReason;
-use tenure_dialects::fenced::Claim;
 use tenure_postgres::{
     Fenced, FencedError, FencedLease,
     tokio_postgres::{Client, Transaction},
 };
-use tenure_support::fenced_queue::FencedQueue;
+use tenure_support::fenced::{Claim, FencedQueue};
 
 use crate::{
+    driver::LeaseView,
     guard::Guard,
     sharing::{Holding, MultiGuard},
 };
@@ -94,6 +94,10 @@ impl FencedLease for Guard {
     fn loss(&self) -> Option<LossReason> {
         self.view().loss()
     }
+
+    fn is_past_time_limit(&self) -> bool {
+        time_to_limit(slice::from_ref(self.view())) == Some(Duration::ZERO)
+    }
 }
 
 #[doc(hidden)]
@@ -113,8 +117,19 @@ impl FencedLease for MultiGuard {
     fn loss(&self) -> Option<LossReason> {
         self.view().loss()
     }
+
+    fn is_past_time_limit(&self) -> bool {
+        time_to_limit(&self.view().0) == Some(Duration::ZERO)
+    }
 }
 
 fn claim(guard: &Guard) -> Claim<'_> {
     Claim { name: guard.name().as_bytes(), token: guard.token() }
+}
+
+/// Returns the time until the first time limit of `leases`, even if they are lost.
+pub(crate) fn time_to_limit(leases: &[LeaseView]) -> Option<Duration> {
+    let left =
+        |lease: &LeaseView| Some(lease.time_limit_end()?.saturating_since(lease.context().now()));
+    leases.iter().filter_map(left).min()
 }

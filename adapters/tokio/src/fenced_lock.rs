@@ -18,8 +18,9 @@ use tenure_postgres::{
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    driver::{GroupView, LeaseView},
+    driver::GroupView,
     error::AcquireError,
+    fenced::time_to_limit,
     guard::Guard,
     lock::Lock,
     sharing::{MultiGuard, MultiLock, Permit, RwLock, Semaphore},
@@ -247,7 +248,7 @@ impl<'a, G: Into<MultiGuard>> FencedLock<'a, G> {
             if has_begun.load(Ordering::Relaxed) { pending().await } else { reason }
         };
 
-        let fenced = self.options.apply((self.build_fenced)(guard));
+        let fenced = self.options.apply((self.build_fenced)(guard)).stopping_block();
         tokio::select! {
             biased;
             result = fenced.run(client, limited_block) => result,
@@ -274,10 +275,7 @@ impl Options {
 /// Waits for the first time limit of `leases`, even if they are lost before it. Never returns if
 /// none has a limit.
 async fn time_limit(leases: &GroupView) {
-    let time_left =
-        |lease: &LeaseView| Some(lease.time_limit_end()?.saturating_since(lease.context().now()));
-
-    while let Some(left) = leases.0.iter().filter_map(time_left).min() {
+    while let Some(left) = time_to_limit(&leases.0) {
         if left.is_zero() {
             return;
         }

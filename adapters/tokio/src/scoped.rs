@@ -9,7 +9,7 @@ use std::{
 };
 
 use tenure_core::LossReason;
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 
 use crate::{
     error::{Lost, WithError},

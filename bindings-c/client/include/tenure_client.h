@@ -48,6 +48,119 @@
 // Increases whenever programs must be recompiled because a size, a value or a function changed.
 #define TENURE_CLIENT_ABI_VERSION 1
 
+// The call acquires `members`, and nothing else runs under its lease.
+#define TENURE_CLIENT_FENCED_ON_LOCK 1
+
+// The call runs under `lease`.
+#define TENURE_CLIENT_FENCED_ON_LEASE 2
+
+// The call has received `token` for the lock that its one member names.
+#define TENURE_CLIENT_FENCED_ON_TOKEN 3
+
+// The data is in PostgreSQL.
+#define TENURE_CLIENT_FENCED_POSTGRES 1
+
+// The data is in MySQL or MariaDB.
+#define TENURE_CLIENT_FENCED_MYSQL 2
+
+// The data is in SQLite.
+#define TENURE_CLIENT_FENCED_SQLITE 3
+
+// Placeholders are `$1`, `$2` and so on.
+#define TENURE_CLIENT_FENCED_DOLLARS 1
+
+// Each placeholder is `?`.
+#define TENURE_CLIENT_FENCED_QUESTION_MARKS 2
+
+// Placeholders are `@p1`, `@p2` and so on.
+#define TENURE_CLIENT_FENCED_NAMES 3
+
+// An isolation level. 0 is the client's default.
+#define TENURE_CLIENT_FENCED_READ_UNCOMMITTED 1
+
+// An isolation level.
+#define TENURE_CLIENT_FENCED_READ_COMMITTED 2
+
+// An isolation level.
+#define TENURE_CLIENT_FENCED_REPEATABLE_READ 3
+
+// An isolation level.
+#define TENURE_CLIENT_FENCED_SERIALIZABLE 4
+
+// Acquire the lock, and answer DONE with its `lease`. Release it after the call is freed, and only
+// log a loss or a failure of that release.
+#define TENURE_CLIENT_FENCED_ACQUIRE 1
+
+// Wait for the earlier calls of the lease or the name, with tenure_client_fenced_wait().
+//
+// A program that must not block keeps the queues itself instead, for all its calls: join the FIFO
+// queue that has the number `queue`, unless the call is in it already, and wait at most `duration_ms`
+// to be the first. Answer DONE if it is, and otherwise FAILED. Leave the queue after the call is freed.
+#define TENURE_CLIENT_FENCED_WAIT 2
+
+// Sleep for `duration_ms`.
+#define TENURE_CLIENT_FENCED_PAUSE 3
+
+// Take a connection, and begin a transaction at the level `isolation`. After a failure, give the
+// connection back.
+#define TENURE_CLIENT_FENCED_BEGIN 4
+
+// Send `text` with `values`, read the whole result, and answer with its first row, if it has one.
+#define TENURE_CLIENT_FENCED_QUERY 5
+
+// Send `text` with `values`, and ignore any rows.
+#define TENURE_CLIENT_FENCED_EXECUTE 6
+
+// Run the application's block. Answer FAILED for any error of it, also a cancellation. Unless
+// `duration_ms` is TENURE_CLIENT_FOREVER, a block that takes longer is rolled back, so stop it then.
+#define TENURE_CLIENT_FENCED_RUN_BLOCK 7
+
+// Commit. After a success, give the connection back, and answer DONE even if that fails.
+#define TENURE_CLIENT_FENCED_COMMIT 8
+
+// Roll back, if the transaction is still open, and give the connection back. It also follows a
+// failed commit. Its answer is ignored.
+#define TENURE_CLIENT_FENCED_ROLL_BACK 9
+
+// An outcome, as are all higher numbers: the transaction has committed.
+#define TENURE_CLIENT_FENCED_COMMITTED 32
+
+// The acquire or the block has failed. Report that error.
+#define TENURE_CLIENT_FENCED_OWN_ERROR 33
+
+// Nothing was committed, because of the client's first error since the last BEGIN. Each outcome from
+// this one on has a message in `text`.
+#define TENURE_CLIENT_FENCED_DATABASE_ERROR 34
+
+// Another transaction kept the fence locked, so the block did not run.
+#define TENURE_CLIENT_FENCED_TIMEOUT 35
+
+// The call cannot be fenced, so the block did not run.
+#define TENURE_CLIENT_FENCED_REFUSED 36
+
+// The block returned, but its transaction had failed or ended.
+#define TENURE_CLIENT_FENCED_NOT_COMMITTED 37
+
+// The commit failed with the client's error, and may have taken effect.
+#define TENURE_CLIENT_FENCED_COMMIT_UNKNOWN 38
+
+// The action has succeeded. This is also the answer with which a call starts.
+#define TENURE_CLIENT_FENCED_DONE 0
+
+// The action has failed. For a database's error, the one cell is PostgreSQL's SQLSTATE, MySQL's
+// error number or SQLite's message. There is no cell if the server sent none of these.
+#define TENURE_CLIENT_FENCED_FAILED 1
+
+// A cancellable action was interrupted or left out, because the caller has cancelled the call or the
+// lease is lost.
+#define TENURE_CLIENT_FENCED_CANCELLED 2
+
+// The client did not send the statement or the commit, because the block has ended the transaction.
+#define TENURE_CLIENT_FENCED_ENDED 3
+
+// For BEGIN: the application has a transaction open on the connection, or around the call.
+#define TENURE_CLIENT_FENCED_ALREADY_OPEN 4
+
 // The return value of a function, which is also the kind of an error. The numbers never change;
 // treat one that you do not know like TENURE_CLIENT_OTHER.
 typedef enum {
@@ -266,6 +379,81 @@ typedef struct {
 // function here, but must not throw or longjmp.
 typedef void (*tenure_client_callback)(void *data, tenure_client_status status, const char *message);
 
+// One fenced call. Use it from one thread at a time.
+typedef struct {
+    // Opaque; 0 is no call.
+    uint64_t id;
+} tenure_client_fenced;
+
+// The arguments of a call. Start from all zeros.
+typedef struct {
+    // ON_LOCK, ON_LEASE or ON_TOKEN.
+    uint32_t form;
+    // POSTGRES, MYSQL or SQLITE.
+    uint32_t server;
+    // DOLLARS, QUESTION_MARKS or NAMES.
+    uint32_t placeholders;
+    // The isolation level of the block's transaction.
+    uint32_t isolation;
+    // Not 0 if the lock of ON_LOCK has a schedule, which is refused.
+    uint32_t has_schedule;
+    // If 0, `timeout_ms` is ignored, and the timeout is two TTLs, or 60 s for ON_TOKEN.
+    uint32_t has_timeout;
+    // How long the call waits behind one other transaction, or TENURE_CLIENT_FOREVER.
+    int64_t timeout_ms;
+    // If not 0, PostgreSQL ends the session if the transaction sends nothing for this long.
+    uint64_t idle_timeout_ms;
+    // A number that two calls share only if they use the same database, or 0 if you have none.
+    uint64_t database;
+    // For ON_LEASE.
+    tenure_client_lease lease;
+    // For ON_TOKEN.
+    uint64_t token;
+    // For ON_LOCK and ON_TOKEN.
+    const tenure_client_member *members;
+    // The number of `members`.
+    size_t member_count;
+    // The calls whose blocks have led to this one, from the outermost to the innermost. Those that
+    // have ended are ignored.
+    const tenure_client_fenced *enclosing;
+    // The number of `enclosing`.
+    size_t enclosing_count;
+    // For later options. Must be zero.
+    uint64_t reserved[4];
+} tenure_client_fenced_request;
+
+// The result of an action.
+typedef struct {
+    // DONE, FAILED, CANCELLED, ENDED or ALREADY_OPEN.
+    uint32_t kind;
+    // The number of `cells`.
+    uint32_t cell_count;
+    // A row, or an error's code, as NUL-terminated texts. SQL's NULL is "".
+    const char *const *cells;
+    // For ACQUIRE.
+    tenure_client_lease lease;
+} tenure_client_fenced_answer;
+
+// What to do next. Its pointers are valid until the next step, or until the call is freed.
+typedef struct {
+    // One of the actions or outcomes.
+    uint32_t kind;
+    // If 0, the action must be carried out and awaited, even if the caller has cancelled the call.
+    uint32_t is_cancellable;
+    // For BEGIN. It is 0 unless the server needs the level before the transaction.
+    uint32_t isolation;
+    // The number of `values`.
+    uint32_t value_count;
+    // For WAIT, PAUSE and RUN_BLOCK.
+    int64_t duration_ms;
+    // For WAIT.
+    uint64_t queue;
+    // A statement, or an outcome's message. It is never NULL.
+    const char *text;
+    // The values of the statement's placeholders, in order, or NULL. Send them as text.
+    const char *const *values;
+} tenure_client_fenced_action;
+
 // An election's leader. All fields are zero if there is none.
 typedef struct {
     // The fencing token of the leadership.
@@ -467,6 +655,9 @@ tenure_client_status tenure_client_last_obstacle(tenure_client_canceller cancell
 // Cancels any wait that still uses the canceller, and closes the handle.
 tenure_client_status tenure_client_canceller_close(tenure_client_canceller canceller);
 
+// Returns the size of tenure_client_options in bytes, for a language that does not read this header.
+size_t tenure_client_options_size(void);
+
 // Acquires the lock `name`, and renews it in the background until it is released or lost. Locks are
 // not re-entrant: two threads exclude each other just as two processes do.
 //
@@ -620,6 +811,33 @@ tenure_client_status tenure_client_fence_admit_read(tenure_client_store store,
                                                     const char *resource,
                                                     size_t resource_length,
                                                     uint64_t read_token);
+
+// Creates a fenced call, which runs your *block* of code in one transaction on your own connection
+// to PostgreSQL, MySQL or SQLite. That commits only if no later holder of the lock has written. The
+// database needs the tables of tenure_client_init_store().
+//
+// Call tenure_client_fenced_step() and carry out each action, until its kind is
+// TENURE_CLIENT_FENCED_COMMITTED or higher. The block runs at most once.
+tenure_client_status tenure_client_fenced_new(const tenure_client_fenced_request *request,
+                                              tenure_client_fenced *fenced);
+
+// Takes the answer to the last action, and writes the next one. The first answer is all zeros. This
+// neither blocks nor does I/O.
+//
+// Any status but TENURE_CLIENT_OK is an outcome too, at which nothing was committed and no transaction
+// is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
+// TENURE_CLIENT_CANCELLED, TENURE_CLIENT_LEASE_LOST (before the block, or at its time limit), or
+// TENURE_CLIENT_INVALID_HANDLE for a lease that was released.
+tenure_client_status tenure_client_fenced_step(tenure_client_fenced fenced,
+                                               const tenure_client_fenced_answer *answer,
+                                               tenure_client_fenced_action *action);
+
+// Carries out the action WAIT in the library's own queue: pass its `duration_ms`. Answer DONE after
+// TENURE_CLIENT_OK, and FAILED after TENURE_CLIENT_BUSY.
+tenure_client_status tenure_client_fenced_wait(tenure_client_fenced fenced, int64_t timeout_ms);
+
+// Frees a call. If it has no outcome yet, roll its transaction back first.
+tenure_client_status tenure_client_fenced_free(tenure_client_fenced fenced);
 
 // Like tenure_client_acquire(), and then publishes `value`, such as this process's address. The
 // holder of the lease is the leader of the election `name`. Release the lease to resign.

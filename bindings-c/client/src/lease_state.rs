@@ -9,7 +9,7 @@ use tenure::{
     Due, Released,
     blocking::{Leadership, MultiGuard, Pending},
 };
-use tenure_support::fenced_queue::FencedQueue;
+use tenure_support::fenced::FencedQueue;
 
 use crate::{
     callbacks::Callbacks,

@@ -12,9 +12,6 @@ mod ending;
 mod error;
 mod handles;
 mod lease_state;
-/// cbindgen:ignore
-#[doc(hidden)]
-pub mod stepper;
 mod thread;
 mod trigger;
 
@@ -39,6 +36,8 @@ mod lease;
 mod loss;
 
 mod fence;
+
+mod stepper;
 
 mod election;
 
@@ -70,6 +69,7 @@ pub use options::*;
 pub use period::*;
 pub use report::*;
 pub use status::*;
+pub use stepper::*;
 pub use store::*;
 pub use ticket::*;
 pub use version::*;

@@ -63,6 +63,12 @@ pub struct tenure_client_options {
     pub reserved: [u32; 15],
 }
 
+/// Returns the size of tenure_client_options in bytes, for a language that does not read this header.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_options_size() -> usize {
+    size_of::<tenure_client_options>()
+}
+
 /// Options that have been checked, and the store that they are for.
 pub(crate) struct Settings<'a> {
     pub(crate) options: tenure_client_options,

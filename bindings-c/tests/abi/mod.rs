@@ -4,11 +4,7 @@ use std::{fs, path::Path};
 
 /// Fails if the crate's header `file` is not what cbindgen writes, and updates it.
 pub(crate) fn assert_up_to_date(file: &str) {
-    assert_has_text(file, &generated());
-}
-
-/// Fails unless `file` has the text `header`, and updates it.
-pub(crate) fn assert_has_text(file: &str, header: &str) {
+    let header = generated();
     let path = crate_folder().join(file);
     if header != fs::read_to_string(&path).unwrap_or_default() {
         fs::write(&path, header).unwrap();

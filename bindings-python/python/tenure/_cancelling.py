@@ -67,9 +67,14 @@ class TimeLimitCanceller(Canceller):
     def __init__(
         self, task: asyncio.Task[Any], lease: _native.Lease, generator: Place | None, limit: float
     ) -> None:
-        self.end = task.get_loop().time() + limit
+        self.clock = task.get_loop().time
+        self.end = self.clock() + limit
         self.timer: asyncio.TimerHandle | None = None
         super().__init__(task, lease, generator)
+
+    def is_due(self) -> bool:
+        """Return whether the limit has passed, even if the task has not yielded since."""
+        return self.clock() >= self.end
 
     def notice(self) -> None:
         if self.task is None or (loss := self.lost.result()) is None:

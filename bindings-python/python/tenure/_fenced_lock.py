@@ -13,7 +13,7 @@ from ._arguments import Settings
 from ._blocks import BlockManager
 from ._cancelling import TimeLimitCanceller
 from ._errors import LeaseLost
-from ._fenced import Transaction, complete, warn_after_commit
+from ._fenced import TimeLimit, Transaction, complete, warn_after_commit
 from ._frames import current_task, iterated_generator
 from ._holds import Holds
 from ._lease import BaseLease
@@ -93,7 +93,7 @@ class FencedLockBlock(BlockManager):
 
     async def _begin(self, block: Block, lease: BaseLease) -> object:
         try:
-            transaction = self._transaction.run(lease._fence_holder())
+            transaction = self._transaction.run(lease._fence_holder(self._time_limit(lease)))
             self._entry = _Entry(block, lease, transaction)
             return await transaction.__aenter__()
         except BaseException as error:
@@ -103,6 +103,11 @@ class FencedLockBlock(BlockManager):
             if overrun is not None:
                 raise overrun from error
             raise
+
+    def _time_limit(self, lease: BaseLease) -> TimeLimit | None:
+        if self._canceller is None:
+            return None
+        return TimeLimit(self._canceller.is_due, lambda: _overrun(lease))
 
     async def _end_transaction(
         self, entry: _Entry, kind: type[BaseException] | None, error: BaseException | None
@@ -127,7 +132,7 @@ class FencedLockBlock(BlockManager):
         is_only_cause = canceller.stop()
         was_ignored = canceller.cancelled and error is None
         if was_ignored or (is_only_cause and isinstance(error, asyncio.CancelledError)):
-            return lease._error(_native.Lease.time_limit_loss())
+            return _overrun(lease)
         return None
 
     async def _release(self, block: Block, lease: BaseLease, error: BaseException | None) -> None:
@@ -166,3 +171,7 @@ class FencedLockBlock(BlockManager):
         if is_confirmed or lease._loss is not None:
             return None
         return "the store did not confirm the release, so the lock may stay taken until it expires"
+
+
+def _overrun(lease: BaseLease) -> LeaseLost:
+    return lease._error(_native.Lease.time_limit_loss())

@@ -22,8 +22,8 @@ def fenced(
 
     This is for a service that receives tokens from its callers, and for the holder of a `Ticket`.
     The other arguments and the outcomes are those of `Lock.fenced`, but no lock is acquired, and
-    `timeout` is 60 s by default. Calls for one name and database wait for each other in this
-    process, and cannot be nested.
+    `timeout` is 60 s by default. Calls for one name wait for each other in this process, and cannot
+    be nested on one database.
 
     The caller's own reads must be fenced too. Accept tokens only from callers that you trust,
     because the fence keeps the highest one, so that a huge one locks every holder out.

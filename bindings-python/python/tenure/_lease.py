@@ -16,7 +16,7 @@ from ._arguments import Callback, Duration, Name, callback, decode, encode, seco
 from ._blocks import BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, Unsupported, lease_lost
-from ._fenced import FencedBlock, Holder, LeaseState, Transaction
+from ._fenced import FencedBlock, Holder, LeaseState, TimeLimit, Transaction
 from ._frames import can_await_while_closing, current_task, iterated_generator
 from ._keeping import Use
 from ._native import Block
@@ -88,11 +88,8 @@ class BaseLease(BlockManager):
 
     def check(self) -> None:
         """Raise `LeaseLost` unless the lease is valid."""
-        loss = self._native.loss()
-        if self._released:
-            loss = self._loss or ("released", "the lease has been released or detached")
-        if loss is not None:
-            raise self._error(loss)
+        if (error := self._error_if_ended()) is not None:
+            raise error
 
     def on_lost(self, function: Callback[LeaseLost]) -> None:
         """Call `function` with the `LeaseLost` error, on a new thread, if the lease is lost.
@@ -228,11 +225,18 @@ class BaseLease(BlockManager):
         """Return the name and the token of each fence for writes, sorted by name."""
         return self._native.tokens
 
-    def _fence_holder(self) -> Holder:
+    def _fence_holder(self, time_limit: TimeLimit | None = None) -> Holder:
         claims = self._claims()
         # Unlike an assignment, this is atomic.
         state: LeaseState = vars(self).setdefault("_fenced", LeaseState())
-        return state.holder(claims, self._native.ttl, self.check)
+        ttl = self._native.ttl
+        return Holder(claims, state.queue, ttl, self._error_if_ended, state.tally, time_limit)
+
+    def _error_if_ended(self) -> LeaseLost | None:
+        loss = self._native.loss()
+        if self._released:
+            loss = self._loss or ("released", "the lease has been released or detached")
+        return None if loss is None else self._error(loss)
 
     def _enter(self, block: Block, frame: FrameType | None, *, cancels: bool = False) -> Self:
         if self._block is not None and not self._released:

@@ -13,7 +13,6 @@ RawGrant: TypeAlias = tuple[
 ]
 RawStatus: TypeAlias = tuple[bytes, bool, list[RawGrant], list[str], RawGrant | None]
 # The action, a statement or a message, and the statement's values.
-RawStep: TypeAlias = tuple[str, str, list[str]]
 
 VERSION: str
 
@@ -131,51 +130,45 @@ class Lease:
 
 @final
 class FencedQueue:
-    has_installed: bool
+    id: int
     @staticmethod
     def of_name(key: str) -> FencedQueue: ...
-    def note_token(self, token: int) -> None: ...
-    def join(self, timeout: float) -> FencedPlace: ...
-
-@final
-class FencedPlace:
     def wait(self) -> Operation[FencedTurn]: ...
-    def remaining(self) -> float: ...
-    def timeout_message(self) -> str: ...
 
 @final
 class FencedTurn:
     has_ended: bool
-    def begin_block(self) -> None: ...
     def end(self) -> None: ...
 
 @final
+class OpenBlock: ...
+
+@final
+class FencedAction:
+    kind: str
+    detail: str
+    text: str
+    values: list[str]
+    seconds: float
+    lock: bytes
+
+@final
 class FencedCall:
-    DEFAULT_TIMEOUT_IN_TTLS: int
-    DEFAULT_TIMEOUT_WITHOUT_LEASE: float
-    WAIT_SLICE: float
     COMMIT_UNKNOWN: str
     READER: str
-    def __new__(
-        cls,
-        server: str,
-        tokens: list[tuple[bytes, int]],
-        isolation: str | None,
-        idle_timeout: float | None,
-        is_in_test_transaction: bool,
-        has_installed: bool,
-    ) -> FencedCall: ...
+    queue: FencedQueue
+    def __new__(cls, holder: object, options: object, open: list[OpenBlock]) -> FencedCall: ...
     @staticmethod
     def message(error: str) -> str: ...
     @staticmethod
     def describe_commits(committed: int, is_unknown: bool) -> str: ...
     @staticmethod
     def check_claim(name: bytes, token: int) -> None: ...
-    def start(self, place: FencedPlace) -> RawStep: ...
-    def answered(self, cells: list[str], is_autocommit: bool) -> RawStep: ...
-    def failed(self, code: str) -> RawStep: ...
-    def after_block(self) -> RawStep: ...
-    def leaves_commit_unknown(self, code: str) -> bool: ...
+    def open_block(self) -> OpenBlock: ...
+    def done(self, lease: str) -> FencedAction: ...
+    def failed(self, lease: str, code: str) -> FencedAction: ...
+    def cancelled(self, lease: str) -> FencedAction: ...
+    def answered(self, cells: list[str], is_autocommit: bool) -> FencedAction: ...
 
 @final
 class TransactionLock:

@@ -133,12 +133,8 @@ pub(super) fn without_a_server(behaviour: &Path, hostile: &Path, completions: &P
     ]
 }
 
-/// The functions that only the Go and .NET packages call. They are in no installed header.
-const STEPPER: [&str; 3] =
-    ["tenure_client_fenced_free", "tenure_client_fenced_new", "tenure_client_fenced_step"];
-
-/// Checks that the library exports only the header's functions and the stepper. Any other symbol
-/// could collide with one of the host program's.
+/// Checks that the library exports only the header's functions. Any other symbol could collide with
+/// one of the host program's.
 fn exports_only_its_header() -> Result<()> {
     let library = prefix().join("lib/libtenure_client.so");
     let header = CLIENT.header();
@@ -155,7 +151,7 @@ fn exports_only_its_header() -> Result<()> {
     let is_declared = |symbol: &str| header.contains(&format!("{symbol}("));
     let others: Vec<_> =
         symbols.lines().filter(|symbol| !is_marker(symbol) && !is_declared(symbol)).collect();
-    ensure!(others == STEPPER, "besides the header's functions, the library exports {others:?}");
+    ensure!(others.is_empty(), "besides the header's functions, the library exports {others:?}");
     Ok(())
 }
 

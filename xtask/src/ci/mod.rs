@@ -23,9 +23,10 @@ use crate::{
 };
 
 /// The packages whose tests need no server.
-pub(crate) const QUICK_PACKAGES: [&str; 12] = [
+pub(crate) const QUICK_PACKAGES: [&str; 13] = [
     "tenure-core",
     "tenure-dialects",
+    "tenure-fenced",
     "tenure-pauses",
     "tenure-store",
     "tenure-memory",

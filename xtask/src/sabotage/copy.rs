@@ -16,13 +16,19 @@ use super::{
 use crate::shell::{cargo, root, run, target};
 
 /// The members to copy for the main simulator: the state machines, their monitor and the simulator.
-const MEMBERS: [&str; 4] =
-    ["core", "adapters/dialects", "tests/verification/proof/monitor", "tests/verification/sim"];
-
-/// The members to copy for the simulator of shared locks.
-const SHARING_MEMBERS: [&str; 6] = [
+const MEMBERS: [&str; 5] = [
     "core",
     "adapters/dialects",
+    "adapters/fenced",
+    "tests/verification/proof/monitor",
+    "tests/verification/sim",
+];
+
+/// The members to copy for the simulator of shared locks.
+const SHARING_MEMBERS: [&str; 7] = [
+    "core",
+    "adapters/dialects",
+    "adapters/fenced",
     "adapters/store",
     "adapters/support",
     "adapters/tokio",
@@ -40,6 +46,7 @@ const NOT_CONST: [&str; 3] = [
 /// The packages whose tests can kill a mutant.
 pub(super) const CORE: &str = "tenure-core";
 pub(super) const DIALECTS: &str = "tenure-dialects";
+pub(super) const FENCED: &str = "tenure-fenced";
 
 /// The file that both simulators compile.
 const RANDOM: &str = "tests/verification/sim/src/random.rs";

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Result, bail};
 
 use super::{
-    copy::{CORE, DIALECTS, MutatedCopy},
+    copy::{CORE, DIALECTS, FENCED, MutatedCopy},
     mutant::{Mutant, Simulator},
 };
 use crate::shell::run;
@@ -63,6 +63,7 @@ pub(super) fn control(copy: &MutatedCopy) -> Result<()> {
     }
     run(copy.sim().args(["--drivers", "--seeds", &CONTROL_SEEDS.to_string()]))?;
     run(copy.tests(DIALECTS).args(["--quiet", "redis_client::"]))?;
+    run(copy.tests(FENCED).arg("--quiet"))?;
     run(copy.tests(CORE).arg("--quiet"))
 }
 
@@ -140,7 +141,14 @@ fn next_failure(
 }
 
 fn by_test(copy: &MutatedCopy, mutant: &Mutant, test: &str) -> Result<Kill> {
-    let mut tests = copy.tests(if mutant.file.starts_with("core") { CORE } else { DIALECTS });
+    let package = if mutant.file.starts_with("core") {
+        CORE
+    } else if mutant.file.starts_with("adapters/fenced") {
+        FENCED
+    } else {
+        DIALECTS
+    };
+    let mut tests = copy.tests(package);
     tests.args(["--quiet", "--", "--exact", test]);
     let (_, stdout) = run_with_mutant(&mut tests, mutant)?;
     if stdout.contains("test result: FAILED. 0 passed; 1 failed") {

@@ -176,19 +176,6 @@ impl Attempt {
         }
     }
 
-    /// Returns the statement that follows the one in flight, if it may be sent without waiting for
-    /// that one's response. Both responses then go to [`next`](Self::next), in order.
-    ///
-    /// In PostgreSQL, the second statement has no effect if the first one fails.
-    #[must_use]
-    pub fn pipelined<'a>(mut self, call: &Call<'a>) -> Option<Statement<'a>> {
-        if call.dialect.server != Server::Postgres || !matches!(self.state, State::LimitWait) {
-            return None;
-        }
-        let step = self.next(call, Answer::Done { row: &[], is_autocommit: false });
-        if let Step::Send(statement) = step { Some(statement) } else { None }
-    }
-
     /// Returns the step after the block has ended without an error.
     #[must_use]
     pub fn after_block<'a>(&mut self, call: &Call<'a>) -> Step<'a> {

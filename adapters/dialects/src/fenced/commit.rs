@@ -1,7 +1,5 @@
 //! What is known about the commits of fenced transactions.
 
-use core::fmt;
-
 use super::{
     Server,
     error::{Cause, cause},
@@ -35,28 +33,6 @@ pub fn leaves_commit_unknown(server: Server, code: &str) -> bool {
         Server::Mysql => !MYSQL_REFUSALS.contains(&code),
         // The commit's record may have been written before a flush failed.
         Server::Sqlite => code.is_empty() || code.starts_with("disk I/O error"),
-    }
-}
-
-/// What the fenced transactions of one lease have committed. `Display` gives the text for the error
-/// of a lost lease.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Commits {
-    /// How many are known to have committed.
-    pub committed: u32,
-    /// Whether another one may have committed, or may still commit.
-    pub is_unknown: bool,
-}
-
-impl fmt::Display for Commits {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = if self.committed == 1 { "" } else { "s" };
-        write!(f, "{} fenced transaction{plural} committed", self.committed)?;
-
-        if self.is_unknown {
-            f.write_str(", and the outcome of another is unknown")?;
-        }
-        Ok(())
     }
 }
 

@@ -135,7 +135,7 @@ impl fmt::Display for Error {
                  ON tenure_v1_fence TO ROLE`, and check that it may read pg_locks and take advisory locks"
             }
             Self::Garbled => "the result of the fence's statement has an unexpected form",
-            Self::Client => "a statement of the fence failed",
+            Self::Client => "the fenced transaction failed, and did not commit",
         })
     }
 }

@@ -12,7 +12,8 @@
 //!
 //! Only the transactions before the block are repeated, so a block never runs twice.
 //!
-//! This module is for Tenure's own clients, and may change in any release.
+//! The crate `tenure-fenced` decides the call around them. This module is for Tenure's own clients,
+//! and may change in any release.
 
 #![expect(
     clippy::exhaustive_enums,
@@ -30,17 +31,11 @@ mod statements;
 use core::time::Duration;
 
 pub use attempt::Attempt;
-pub use commit::{COMMIT_UNKNOWN, Commits, leaves_commit_unknown};
+pub use commit::{COMMIT_UNKNOWN, leaves_commit_unknown};
 pub use error::{Blocker, Error, READER};
 pub use portable::PortableAttempt;
 pub use statements::{Dialect, Statement, Value};
 use tenure_core::Token;
-
-/// By default, a call waits behind one other transaction for this many TTLs.
-pub const DEFAULT_TIMEOUT_IN_TTLS: u32 = 2;
-
-/// The default timeout of a call with a received token, which has no TTL. It is two default TTLs.
-pub const DEFAULT_TIMEOUT_WITHOUT_LEASE: Duration = Duration::from_secs(60);
 
 /// The longest wait of one statement for a row or a table, and the first wait for an advisory lock.
 ///

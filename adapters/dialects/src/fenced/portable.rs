@@ -6,7 +6,9 @@
 
 use core::{mem, time::Duration};
 
-use super::{Answer, Attempt, Call, Error, Progress, Server, Step, attempt::State, statements};
+use super::{
+    Answer, Attempt, Call, Error, Progress, Server, Statement, Step, attempt::State, statements,
+};
 
 /// How the messages of SQLite begin that change the outcome of a call.
 const SQLITE_MESSAGES: [&str; 5] = [
@@ -17,12 +19,13 @@ const SQLITE_MESSAGES: [&str; 5] = [
     "disk I/O error",
 ];
 
-/// One transaction of a fenced call. On MySQL it sends one more statement than an [`Attempt`], and
-/// one more for each claim.
+/// One transaction of a fenced call. For a generic client of MySQL, it sends one more statement than
+/// an [`Attempt`], and one more for each claim.
 #[derive(Clone, Copy, Debug)]
 pub struct PortableAttempt {
     attempt: Attempt,
     server: Server,
+    is_generic_mysql: bool,
     /// The statement in flight, if the attempt does not know of it.
     extra: Option<Extra>,
     own_waits: MysqlWaits,
@@ -42,12 +45,23 @@ struct MysqlWaits {
 }
 
 impl PortableAttempt {
-    /// Like [`Attempt::start`].
+    /// Like [`Attempt::start`]. Unless the client `is_generic`, it gets the same statements.
     #[must_use]
-    pub fn start<'a>(call: &Call<'a>, progress: Progress, remaining: Duration) -> (Self, Step<'a>) {
+    pub fn start<'a>(
+        call: &Call<'a>,
+        progress: Progress,
+        remaining: Duration,
+        is_generic: bool,
+    ) -> (Self, Step<'a>) {
         let (attempt, step) = Attempt::start(call, progress, remaining);
         let server = call.dialect.server;
-        let mut portable = Self { attempt, server, extra: None, own_waits: MysqlWaits::default() };
+        let mut portable = Self {
+            attempt,
+            server,
+            is_generic_mysql: is_generic && server == Server::Mysql,
+            extra: None,
+            own_waits: MysqlWaits::default(),
+        };
 
         let step = portable.without_user_variables(step);
         (portable, step)
@@ -60,7 +74,7 @@ impl PortableAttempt {
 
         match (mem::take(&mut self.extra), answer) {
             (Some(Extra::ReadWaits), Answer::Done { row, .. }) => self.shorten_waits(row),
-            (None, Answer::Done { .. }) if has_raised && self.server == Server::Mysql => {
+            (None, Answer::Done { .. }) if has_raised && self.is_generic_mysql => {
                 self.extra = Some(Extra::ReadInsertId);
                 Step::Send(statements::READ_MYSQL_INSERT_ID)
             }
@@ -69,6 +83,19 @@ impl PortableAttempt {
                 self.without_user_variables(step)
             }
         }
+    }
+
+    /// Returns the statement that follows the one in flight, if it may be sent without waiting for
+    /// that one's response, and the attempt that has sent it.
+    ///
+    /// In PostgreSQL, the second statement has no effect if the first one fails.
+    #[must_use]
+    pub fn pipelined<'a>(mut self, call: &Call<'a>) -> Option<(Statement<'a>, Self)> {
+        if self.server != Server::Postgres || !matches!(self.attempt.state, State::LimitWait) {
+            return None;
+        }
+        let step = self.next(call, Answer::Done { row: &[], is_autocommit: false });
+        if let Step::Send(statement) = step { Some((statement, self)) } else { None }
     }
 
     /// Like [`Attempt::after_block`].
@@ -117,7 +144,7 @@ impl PortableAttempt {
     }
 
     fn without_user_variables<'a>(&mut self, step: Step<'a>) -> Step<'a> {
-        if self.server != Server::Mysql || !matches!(step, Step::Send(_)) {
+        if !self.is_generic_mysql || !matches!(step, Step::Send(_)) {
             return step;
         }
 

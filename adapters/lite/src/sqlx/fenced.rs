@@ -1,32 +1,25 @@
-//! A fenced transaction as one call. The dialect has its statements and retry rules.
+//! A fenced transaction as one call. The crate `tenure-fenced` has its rules.
 //!
 //! The *block* is the application's code, which runs in the transaction once the fence has admitted
 //! the token.
 
 use alloc::{
+    collections::VecDeque,
     string::{String, ToString as _},
+    vec,
     vec::Vec,
 };
-use core::{pin::pin, time::Duration};
+use core::ptr;
 
 use sqlx::{AssertSqlSafe, PgConnection, PgPool, PgTransaction, Row as _};
 use tenure_core::Token;
-use tenure_dialects::fenced::{
-    self as dialect, Answer, Attempt, Call, Claim, Progress, Server, Stage, Statement, Step,
-    TransactionId,
-};
 use tenure_store::LockName;
-use tenure_support::{
-    fenced_commits::Undecided,
-    fenced_nesting::OpenBlock,
-    fenced_queue::{FencedQueue, Place, Turn},
+use tenure_support::fenced::{
+    Claim, FencedQueue, Holder, LeaseState, Query, Request, Row, Runner, Server, Transaction,
 };
 
 use super::{connection::state_of, fenced_error::FencedError};
 use crate::{guard::Guard, host::Host};
-
-const NESTED: &str = "fenced transactions of one lock cannot be nested, because the inner one \
-    would wait for the outer one: use the outer transaction, or end it first";
 
 /// Like [`Guard::fenced`], for a service that has received the `token` of the lock `name`. The calls
 /// for one name run one at a time in this process, and each waits behind another transaction for at
@@ -45,16 +38,9 @@ pub async fn fenced<T, E: From<FencedError>>(
 ) -> Result<T, E> {
     LockName::new(name).map_err(|error| FencedError::Refused(error.to_string()))?;
 
-    let queue = FencedQueue::of_name(name.as_bytes());
-    queue.note_token(token);
-
-    let holder = Holder {
-        claim: Claim { name: name.as_bytes(), token },
-        queue,
-        timeout: dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE,
-        has_ended: || false,
-    };
-    holder.run(pool, block).await
+    let request = request(Holder::Remote, Claim { name: name.as_bytes(), token }, pool);
+    let runner = Runner::new(request, &FencedQueue::of_name(name.as_bytes()), || LeaseState::Held);
+    run(runner, pool, block).await
 }
 
 impl<H: Host> Guard<H> {
@@ -82,179 +68,68 @@ impl<H: Host> Guard<H> {
         pool: &PgPool,
         block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
     ) -> Result<T, E> {
-        let holder = Holder {
-            claim: Claim { name: self.grant.name.as_bytes(), token: self.token() },
-            queue: self.grant.fenced_queue(),
-            timeout: self.grant.config.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS),
-            has_ended: || self.host.now() >= self.grant.deadline(),
+        let queue = self.grant.fenced_queue();
+        let claim = Claim { name: self.grant.name.as_bytes(), token: self.token() };
+        let request = request(queue.lease(self.grant.config.ttl()), claim, pool);
+
+        let lease = || {
+            let is_held = self.host.now() < self.grant.deadline();
+            if is_held { LeaseState::Held } else { LeaseState::Ended }
         };
-        holder.run(pool, block).await
+        run(Runner::new(request, &queue, lease), pool, block).await
     }
 }
 
-/// What a call needs to know about the lock's holder.
-struct Holder<'a, F> {
-    claim: Claim<'a>,
-    queue: FencedQueue,
-    timeout: Duration,
-    /// Returns whether the lease is known to have ended.
-    has_ended: F,
+fn request<'a>(holder: Holder, claim: Claim<'a>, pool: &PgPool) -> Request<'a> {
+    // The clones of a pool share its options.
+    let database = Some(ptr::from_ref(pool.options()).addr() as u64);
+    Request { database, ..Request::new(holder, vec![claim], Server::Postgres) }
 }
 
-impl<F: Fn() -> bool> Holder<'_, F> {
-    async fn run<T, E: From<FencedError>>(
-        &self,
-        pool: &PgPool,
-        block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
-    ) -> Result<T, E> {
-        let names = [self.claim.name];
-        self.queue.commits().record_call();
-        if !OpenBlock::enclosing(&self.queue, &names).is_empty() {
-            return Err(FencedError::Refused(NESTED.into()).into());
+async fn run<T, E: From<FencedError>>(
+    mut runner: Runner<'_, impl Fn() -> LeaseState>,
+    pool: &PgPool,
+    block: impl AsyncFnOnce(&mut PgConnection) -> Result<T, E>,
+) -> Result<T, E> {
+    // Between two transactions, the connection can serve a renewal.
+    let mut open = loop {
+        let begin = async { Ok(Some(Open(pool.begin().await?))) };
+        if let Some(open) = runner.check(begin).await.map_err(FencedError::new)? {
+            break open;
         }
+    };
+    let output = runner.scope(block(&mut open.0)).await?;
+    runner.commit(open).await.map_err(FencedError::new)?;
+    Ok(output)
+}
 
-        let place = self.queue.join(self.timeout);
-        let turn = self.wait_for_turn(&place).await?;
+struct Open(PgTransaction<'static>);
 
-        let call = Call {
-            dialect: Server::Postgres.dialect(),
-            claims: &[self.claim],
-            isolation: None,
-            idle_timeout: None,
-            enclosing: &[],
-            is_in_test_transaction: false,
-        };
-        let stage = if self.queue.has_installed() { Stage::Work } else { Stage::Install };
-        let (mut admitted, id) = self.admit(pool, &call, stage, &place).await?;
+impl Transaction for Open {
+    type Error = sqlx::Error;
 
-        let outcome = self.queue.commits().begin_block();
-        self.check_lease()?;
-        turn.begin_block();
-        let open = OpenBlock::new(self.queue.clone(), &names, id);
-        let output = open.scope(block(&mut admitted.transaction)).await?;
-
-        admitted.commit(&call, outcome).await?;
-        Ok(output)
+    fn state_of(error: &sqlx::Error) -> String {
+        state_of(error)
     }
 
-    async fn wait_for_turn(&self, place: &Place) -> Result<Turn, FencedError> {
-        let mut waiting = pin!(place.wait());
-        loop {
-            self.check_lease()?;
-            let slice = place.remaining().min(dialect::WAIT_SLICE);
-            if let Ok(turn) = tokio::time::timeout(slice, &mut waiting).await {
-                return Ok(turn);
-            }
-            if place.remaining().is_zero() {
-                return Err(FencedError::Timeout(place.timeout_message().into()));
-            }
-        }
+    async fn send(&mut self, query: Query, _: Option<Query>) -> VecDeque<Row<sqlx::Error>> {
+        [first_row(&mut self.0, query).await].into()
     }
 
-    /// Runs transactions until the fence admits one. Between them, the connection can serve a
-    /// renewal.
-    async fn admit(
-        &self,
-        pool: &PgPool,
-        call: &Call<'_>,
-        stage: Stage,
-        place: &Place,
-    ) -> Result<(Open, TransactionId), FencedError> {
-        let mut progress = Progress::from(stage);
-        loop {
-            progress.newest_token = place.newest_token();
-            let (attempt, step) = Attempt::start(call, progress, place.remaining());
-            let mut open = Open { transaction: pool.begin().await?, attempt };
-            let step = open.exchange(call, step).await?;
-            self.check_lease()?;
-
-            match step {
-                Step::RunBlock(id) => return Ok((open, id)),
-                Step::CommitAndContinue(next) => {
-                    open.transaction.commit().await?;
-                    progress = next;
-                }
-                Step::RollBackAndContinue(next) => {
-                    open.transaction.rollback().await?;
-                    progress = next;
-                }
-                Step::Send(_) | Step::Fail(_) | Step::Commit => {
-                    unreachable!("the block comes first")
-                }
-            }
-        }
+    async fn commit(self) -> sqlx::Result<()> {
+        self.0.commit().await
     }
 
-    fn check_lease(&self) -> Result<(), FencedError> {
-        if (self.has_ended)() { Err(FencedError::Lost) } else { Ok(()) }
+    async fn roll_back(self) {
+        _ = self.0.rollback().await;
     }
 }
 
-/// A transaction, which is rolled back if it is dropped.
-struct Open {
-    transaction: PgTransaction<'static>,
-    attempt: Attempt,
-}
-
-impl Open {
-    /// Sends statements, from `step` on, and returns the first step of another kind.
-    async fn exchange<'a>(
-        &mut self,
-        call: &Call<'a>,
-        mut step: Step<'a>,
-    ) -> Result<Step<'a>, FencedError> {
-        let mut cause = None;
-        while let Step::Send(statement) = step {
-            step = match first_row(&mut self.transaction, statement).await {
-                Ok(cells) => {
-                    let row: Vec<&str> = cells.iter().map(String::as_str).collect();
-                    self.attempt.next(call, Answer::Done { row: &row, is_autocommit: false })
-                }
-                Err(error) => {
-                    let state = state_of(&error);
-                    cause = Some(error);
-                    self.attempt.next(call, Answer::Error(&state))
-                }
-            };
-        }
-
-        if let Step::Fail(error) = step { Err(FencedError::new(error, cause)) } else { Ok(step) }
-    }
-
-    /// Verifies that the block has left the transaction intact, and commits it.
-    async fn commit(
-        mut self,
-        call: &Call<'_>,
-        mut outcome: Undecided<'_>,
-    ) -> Result<(), FencedError> {
-        let step = self.attempt.after_block(call);
-        self.exchange(call, step).await?;
-
-        outcome.begin_commit();
-        match self.transaction.commit().await {
-            Ok(()) => {
-                outcome.committed();
-                Ok(())
-            }
-            Err(error) if dialect::leaves_commit_unknown(Server::Postgres, &state_of(&error)) => {
-                Err(FencedError::CommitUnknown(error))
-            }
-            Err(error) => {
-                outcome.refused();
-                Err(FencedError::Database(error))
-            }
-        }
-    }
-}
-
-async fn first_row(
-    connection: &mut PgConnection,
-    statement: Statement<'_>,
-) -> sqlx::Result<Vec<String>> {
+async fn first_row(connection: &mut PgConnection, statement: Query) -> sqlx::Result<Vec<String>> {
     // The text is the dialect's own, and names are parameters.
-    let mut query = sqlx::query(AssertSqlSafe(statement.to_string()));
-    for value in statement.values() {
-        query = query.bind(value.to_string());
+    let mut query = sqlx::query(AssertSqlSafe(statement.text));
+    for value in statement.values {
+        query = query.bind(value);
     }
 
     let rows = query.fetch_all(connection).await?;

@@ -1,9 +1,10 @@
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use core::{error, fmt};
 
 use tenure_core::StaleToken;
 use tenure_dialects::fenced as dialect;
 use tenure_store::FenceError;
+use tenure_support::fenced::{Failure, Outcome};
 
 use crate::error::Error;
 
@@ -34,22 +35,17 @@ pub enum FencedError {
 }
 
 impl FencedError {
-    /// Converts an error of the dialect. `cause` is that of the last statement, if it failed.
-    pub(super) fn new(error: dialect::Error, cause: Option<sqlx::Error>) -> Self {
-        let text = error.to_string();
-        match error {
-            dialect::Error::Stale { stale, .. } => Self::Stale(stale),
-            dialect::Error::Blocked { .. } => Self::Timeout(text),
-            dialect::Error::NotInitialised => Self::NotInitialised,
-            dialect::Error::Permission => cause.map_or(Self::Refused(text), Self::Permission),
-            dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
-            dialect::Error::Client => cause.map_or(Self::Refused(text), Self::Database),
-            dialect::Error::NameTooLong { .. }
-            | dialect::Error::Nested
-            | dialect::Error::AlreadyOpen
-            | dialect::Error::NoTransaction
-            | dialect::Error::InstallUndone
-            | dialect::Error::Garbled => Self::Refused(text),
+    pub(super) fn new(failure: Failure<sqlx::Error>) -> Self {
+        match (failure.outcome, failure.cause) {
+            (Outcome::Lost, _) => Self::Lost,
+            (Outcome::Stale(stale), _) => Self::Stale(stale),
+            (Outcome::Timeout, _) => Self::Timeout(failure.message),
+            (Outcome::NotInitialised, _) => Self::NotInitialised,
+            (Outcome::NotCommitted, _) => Self::NotCommitted(failure.message),
+            (Outcome::Permission, Some(error)) => Self::Permission(error),
+            (Outcome::ClientFailed, Some(error)) => Self::Database(error),
+            (Outcome::CommitUnknown, Some(error)) => Self::CommitUnknown(error),
+            _ => Self::Refused(failure.message),
         }
     }
 }
@@ -70,7 +66,7 @@ impl fmt::Display for FencedError {
             Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
                 f.write_str(text)
             }
-            Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
+            Self::Database(_) => dialect::Error::Client.fmt(f),
             Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
             Self::Acquire(error) => error.fmt(f),
         }

@@ -2,7 +2,7 @@ use std::{fmt, pin::pin, time::Duration};
 
 use tenure_core::{Held, LossReason, Token};
 use tenure_store::{FenceError, Holder, LockName};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 

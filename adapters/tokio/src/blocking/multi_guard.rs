@@ -4,7 +4,7 @@ use std::{fmt, ops::Deref, pin::pin, time::Duration};
 
 use tenure_core::{Basis, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 

@@ -2,7 +2,7 @@ use std::{future::pending, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use tenure_core::{Basis, LossReason};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 
 use super::view::LeaseView;
 use crate::{

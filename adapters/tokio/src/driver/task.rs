@@ -9,7 +9,7 @@ use std::{
 
 use tenure_core::{Input, OpId, Reply};
 use tenure_store::StoreError;
-use tenure_support::{fenced_queue::FencedQueue, locked};
+use tenure_support::{fenced::FencedQueue, locked};
 
 use super::{
     batch::{Batches, Renewable},

@@ -8,7 +8,7 @@ use std::{
 };
 
 use tenure_core::{Held, Instant, LossReason, Nonce, TimeLimit, Token};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 use tokio::{sync::watch, time::sleep};
 
 use super::task::LeaseTask;
@@ -56,11 +56,11 @@ impl LeaseView {
 
     /// Returns what the lease's fenced transactions have committed.
     pub(crate) fn commits(&self) -> CommitCount {
-        self.task.fenced_queue.get().map(|queue| queue.commits().count()).unwrap_or_default()
+        self.task.fenced_queue.get().map(|queue| queue.commits()).unwrap_or_default()
     }
 
     #[cfg(feature = "postgres")]
-    pub(crate) fn fenced_queue(&self) -> tenure_support::fenced_queue::FencedQueue {
+    pub(crate) fn fenced_queue(&self) -> tenure_support::fenced::FencedQueue {
         self.task.fenced_queue.get_or_init(Default::default).clone()
     }
 

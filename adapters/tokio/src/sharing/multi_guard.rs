@@ -12,7 +12,7 @@ use std::{
 use futures_util::future::join_all;
 use tenure_core::{Basis, LossReason, ReadToken, Token};
 use tenure_store::{FenceError, Holder, LockName};
-use tenure_support::fenced_commits::CommitCount;
+use tenure_support::fenced::CommitCount;
 use tokio_util::sync::CancellationToken;
 
 use super::{

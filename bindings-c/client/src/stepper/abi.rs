@@ -62,7 +62,7 @@ pub struct tenure_client_fenced_request {
     pub timeout_ms: i64,
     /// If not 0, PostgreSQL ends the session if the transaction sends nothing for this long.
     pub idle_timeout_ms: u64,
-    /// A number that two calls share only if they use the same database, or 0 if the host has none.
+    /// A number that two calls share only if they use the same database, or 0 if you have none.
     pub database: u64,
     /// For ON_LEASE.
     pub lease: tenure_client_lease,
@@ -84,9 +84,11 @@ pub struct tenure_client_fenced_request {
 /// Acquire the lock, and answer DONE with its `lease`. Release it after the call is freed, and only
 /// log a loss or a failure of that release.
 pub const TENURE_CLIENT_FENCED_ACQUIRE: u32 = 1;
-/// Join the FIFO queue that has the number `queue`, unless the call is in it already, and wait at most
-/// `duration_ms` to be the first. Answer DONE if it is, and otherwise FAILED. Leave the queue after
-/// the call is freed.
+/// Wait for the earlier calls of the lease or the name, with tenure_client_fenced_wait().
+///
+/// A program that must not block keeps the queues itself instead, for all its calls: join the FIFO
+/// queue that has the number `queue`, unless the call is in it already, and wait at most `duration_ms`
+/// to be the first. Answer DONE if it is, and otherwise FAILED. Leave the queue after the call is freed.
 pub const TENURE_CLIENT_FENCED_WAIT: u32 = 2;
 /// Sleep for `duration_ms`.
 pub const TENURE_CLIENT_FENCED_PAUSE: u32 = 3;
@@ -97,8 +99,8 @@ pub const TENURE_CLIENT_FENCED_BEGIN: u32 = 4;
 pub const TENURE_CLIENT_FENCED_QUERY: u32 = 5;
 /// Send `text` with `values`, and ignore any rows.
 pub const TENURE_CLIENT_FENCED_EXECUTE: u32 = 6;
-/// Run the application's block, and cancel it after `duration_ms` unless that is
-/// TENURE_CLIENT_FOREVER. Answer FAILED for any error of the block, also a cancellation.
+/// Run the application's block. Answer FAILED for any error of it, also a cancellation. Unless
+/// `duration_ms` is TENURE_CLIENT_FOREVER, a block that takes longer is rolled back, so stop it then.
 pub const TENURE_CLIENT_FENCED_RUN_BLOCK: u32 = 7;
 /// Commit. After a success, give the connection back, and answer DONE even if that fails.
 pub const TENURE_CLIENT_FENCED_COMMIT: u32 = 8;
@@ -122,7 +124,7 @@ pub const TENURE_CLIENT_FENCED_NOT_COMMITTED: u32 = 37;
 /// The commit failed with the client's error, and may have taken effect.
 pub const TENURE_CLIENT_FENCED_COMMIT_UNKNOWN: u32 = 38;
 
-/// What the host must do next. Its pointers are valid until the next step, or until the call is freed.
+/// What to do next. Its pointers are valid until the next step, or until the call is freed.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct tenure_client_fenced_action {

@@ -8,16 +8,17 @@ use std::{
     time::Duration,
 };
 
-use tenure::{FenceError, LockName};
-use tenure_dialects::fenced::Error as Failure;
+use tenure::{Excerpt, FenceError, LockName};
+use tenure_support::fenced::{Ending, Outcome as Kind};
 
-use super::abi::*;
+use super::{abi::*, holder::Holder};
 use crate::{
     boundary::TENURE_CLIENT_FOREVER,
     error::{Error, Result, c_string},
     lease::tenure_client_lease,
     status::tenure_client_status::{
-        TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION, TENURE_CLIENT_STALE_TOKEN,
+        TENURE_CLIENT_CANCELLED, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
+        TENURE_CLIENT_STALE_TOKEN,
     },
 };
 
@@ -55,43 +56,50 @@ impl Action {
         Self { is_cancellable: true, ..Self::new(kind) }
     }
 
-    /// Returns the outcome `kind`, with a message about `lock`.
-    pub(super) fn outcome(kind: u32, lock: &LockName, message: impl Display) -> Self {
-        Self { text: about(lock, message), ..Self::new(kind) }
+    /// Returns a cancellable action that has a duration.
+    pub(super) fn lasting(kind: u32, duration: Option<Duration>) -> Self {
+        Self { duration, ..Self::cancellable(kind) }
+    }
+
+    pub(super) fn refusal(lock: &LockName, message: impl Display) -> Self {
+        Self { text: about(lock.as_bytes(), message), ..Self::new(TENURE_CLIENT_FENCED_REFUSED) }
     }
 }
 
-/// Returns the outcome for an error of the dialect at the fence of `lock`.
-pub(super) fn outcome_of(failure: Failure, lock: &LockName) -> Outcome {
-    let kind = match failure {
-        Failure::Stale { stale, .. } => {
-            let message = about(lock, FenceError::Stale(stale));
-            return Err(Error::new(TENURE_CLIENT_STALE_TOKEN, message));
+/// Translates the end of a call of `holder`, whose message is about `lock`.
+pub(super) fn outcome_of(ending: &Ending, lock: &[u8], holder: &Holder) -> Outcome {
+    let text = about(lock, &ending.message);
+    let kind = match ending.outcome {
+        Kind::Committed => return Ok(Action::new(TENURE_CLIENT_FENCED_COMMITTED)),
+        Kind::BlockFailed => return Ok(Action::new(TENURE_CLIENT_FENCED_OWN_ERROR)),
+        Kind::Lost => return Err(holder.loss()),
+        Kind::TimeLimit => return Err(holder.overrun()),
+        Kind::Cancelled => {
+            return Err(Error::new(
+                TENURE_CLIENT_CANCELLED,
+                "the fenced transaction was cancelled",
+            ));
         }
-        Failure::NameTooLong { .. } => return Err(Error::argument(about(lock, failure))),
-        Failure::NotInitialised => {
-            return Err(Error::new(TENURE_CLIENT_NOT_INITIALISED, about(lock, failure)));
+        Kind::Stale(stale) => {
+            return Err(Error::new(
+                TENURE_CLIENT_STALE_TOKEN,
+                about(lock, FenceError::Stale(stale)),
+            ));
         }
-        Failure::Permission => {
-            return Err(Error::new(TENURE_CLIENT_PERMISSION, about(lock, failure)));
-        }
-        Failure::Client => {
-            let message = "the fenced transaction failed, and did not commit";
-            return Ok(Action::outcome(TENURE_CLIENT_FENCED_DATABASE_ERROR, lock, message));
-        }
-        Failure::Blocked { .. } => TENURE_CLIENT_FENCED_TIMEOUT,
-        Failure::Aborted | Failure::Ended => TENURE_CLIENT_FENCED_NOT_COMMITTED,
-        Failure::Nested
-        | Failure::AlreadyOpen
-        | Failure::NoTransaction
-        | Failure::InstallUndone
-        | Failure::Garbled => TENURE_CLIENT_FENCED_REFUSED,
+        Kind::NameTooLong => return Err(Error::argument(text)),
+        Kind::NotInitialised => return Err(Error::new(TENURE_CLIENT_NOT_INITIALISED, text)),
+        Kind::Permission => return Err(Error::new(TENURE_CLIENT_PERMISSION, text)),
+        Kind::ClientFailed => TENURE_CLIENT_FENCED_DATABASE_ERROR,
+        Kind::Timeout => TENURE_CLIENT_FENCED_TIMEOUT,
+        Kind::Refused => TENURE_CLIENT_FENCED_REFUSED,
+        Kind::NotCommitted => TENURE_CLIENT_FENCED_NOT_COMMITTED,
+        Kind::CommitUnknown => TENURE_CLIENT_FENCED_COMMIT_UNKNOWN,
     };
-    Ok(Action::outcome(kind, lock, failure))
+    Ok(Action { text, ..Action::new(kind) })
 }
 
-fn about(lock: &LockName, message: impl Display) -> String {
-    format!("lock \"{}\": {message}", lock.excerpt())
+fn about(lock: &[u8], message: impl Display) -> String {
+    format!("lock \"{}\": {message}", Excerpt::of(lock))
 }
 
 /// Keeps the texts of the last action, to which the host has pointers.

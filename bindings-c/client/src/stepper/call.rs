@@ -1,18 +1,17 @@
-//! A fenced call from its start to its turn, and from its last transaction to its outcome.
+//! A fenced call from its arguments to its tokens, and from its last transaction to its outcome.
 
-use std::{mem, sync::Arc};
+use std::{mem, sync::Arc, time::Duration};
 
 use tenure::Access;
-use tenure_dialects::fenced::{self as dialect, Error as Failure, Server, TransactionId};
-use tenure_support::fenced_queue::Place;
+use tenure_dialects::fenced::{Error as Failure, READER};
 
 use super::{
     abi::*,
-    action::{Action, Answer, Outcome, outcome_of},
-    holder::{Holder, Reader},
-    nesting::Enclosing,
+    action::{Action, Answer, Outcome},
+    holder::{Fence, Holder, Reader, fences_of},
+    nesting,
     request::{Form, Member, Request},
-    transactions::{Transactions, cancelled},
+    running::{Progress, Running, not_waiting},
 };
 use crate::{
     error::{Error, Result},
@@ -33,18 +32,14 @@ pub(super) struct Call {
 enum Phase {
     New,
     Acquiring,
-    Waiting(Waiter),
-    Running(Box<Transactions>),
+    Running(Box<Running>),
+    /// The call keeps its turn until the host has rolled back.
+    RollingBack {
+        outcome: Outcome,
+        _running: Box<Running>,
+    },
     /// This also frees the turn. A step that fails leaves the call here.
     Ended,
-}
-
-/// A call that waits for the earlier ones of its queue.
-struct Waiter {
-    holder: Holder,
-    place: Place,
-    queue: u64,
-    enclosing: Vec<TransactionId>,
 }
 
 impl Call {
@@ -59,116 +54,79 @@ impl Call {
                 self.start_on_lease(handles::get(lease.id)?, true)
             }
             (Phase::Acquiring, _) => Ok(Action::new(TENURE_CLIENT_FENCED_OWN_ERROR)),
-            (Phase::Waiting(waiter), Answer::Done { .. }) => self.take_turn(waiter),
-            (Phase::Waiting(waiter), Answer::Cancelled) => cancelled(&waiter.holder),
-            (Phase::Waiting(waiter), _) => self.wait_again(waiter),
-            (Phase::Running(mut transactions), answer) => {
-                let action = transactions.step(answer)?;
-                Ok(self.run(transactions, action))
-            }
+            (Phase::Running(running), answer) => self.advance(running, &answer),
+            (Phase::RollingBack { outcome, .. }, _) => outcome,
             (Phase::Ended, _) => Err(Error::argument("the fenced call has ended")),
         }
     }
 
+    /// Returns whether the call is the first of its queue within `timeout`.
+    pub(super) fn wait_for_turn(&mut self, timeout: Duration) -> Result<bool> {
+        let Phase::Running(running) = &mut self.phase else { return Err(not_waiting()) };
+        running.wait_for_turn(timeout)
+    }
+
     fn start(&mut self) -> Result<Action> {
         match self.request.form.clone() {
-            Form::Lock { members, has_schedule } => self.acquire(&members, has_schedule),
+            Form::Lock { members, has_schedule } => Ok(self.acquire(&members, has_schedule)),
             Form::Lease(lease) => self.start_on_lease(lease, false),
-            Form::Token(name, token) => self.join_queue(Holder::of_token(name, token)),
+            Form::Token(name, token) => {
+                self.run(Holder::of_token(&name), vec![Fence { name, token }])
+            }
         }
     }
 
     /// Refuses what could not be fenced after the acquire.
-    fn acquire(&mut self, members: &[Member], has_schedule: bool) -> Result<Action> {
+    fn acquire(&mut self, members: &[Member], has_schedule: bool) -> Action {
         if has_schedule {
-            return Ok(Action::outcome(TENURE_CLIENT_FENCED_REFUSED, &members[0].name, SCHEDULED));
+            return Action::refusal(&members[0].name, SCHEDULED);
         }
 
-        let mut blocks = Enclosing::of(&self.request.enclosing);
-        blocks.retain(|it| it.is_on(self.request.settings.database));
+        let mut blocks = nesting::open_blocks(&self.request.enclosing);
+        blocks.retain(|it| it.block.is_on(self.request.settings.database));
 
         for Member { name, access } in members {
             if *access == Access::Shared {
-                return Ok(Action::outcome(TENURE_CLIENT_FENCED_REFUSED, name, dialect::READER));
+                return Action::refusal(name, READER);
             }
             // A permit has the fence of its slot, which is not known yet.
-            let is_open = blocks.iter().any(|it| it.block.has_any(&[name.as_bytes()]));
+            let is_open = blocks.iter().any(|it| it.block.has_fence(name.as_bytes()));
             if is_open && *access == Access::Exclusive {
-                return outcome_of(Failure::Nested, name);
+                return Action::refusal(name, Failure::Nested);
             }
         }
 
         self.phase = Phase::Acquiring;
-        Ok(Action::cancellable(TENURE_CLIENT_FENCED_ACQUIRE))
+        Action::cancellable(TENURE_CLIENT_FENCED_ACQUIRE)
     }
 
     fn start_on_lease(&mut self, lease: Arc<Lease>, owns_lease: bool) -> Result<Action> {
-        match Holder::of_lease(lease, owns_lease)? {
-            Ok(holder) => self.join_queue(holder),
-            Err(Reader(name)) => {
-                Ok(Action::outcome(TENURE_CLIENT_FENCED_REFUSED, &name, dialect::READER))
+        match lease.with(fences_of)? {
+            Ok(fences) => self.run(Holder::of_lease(lease, owns_lease), fences),
+            Err(Reader(name)) => Ok(Action::refusal(&name, READER)),
+        }
+    }
+
+    fn run(&mut self, holder: Holder, fences: Vec<Fence>) -> Result<Action> {
+        let Request { settings, enclosing, .. } = &self.request;
+        let running = Running::new(self.id, holder, fences, *settings, enclosing);
+        self.advance(
+            Box::new(running),
+            &Answer::Done { row: Vec::new(), lease: Default::default() },
+        )
+    }
+
+    fn advance(&mut self, mut running: Box<Running>, answer: &Answer) -> Result<Action> {
+        match running.step(answer)? {
+            Progress::Action(action) => {
+                self.phase = Phase::Running(running);
+                Ok(action)
             }
+            Progress::RollBack(outcome) => {
+                self.phase = Phase::RollingBack { outcome, _running: running };
+                Ok(Action::new(TENURE_CLIENT_FENCED_ROLL_BACK))
+            }
+            Progress::End(outcome) => outcome,
         }
-    }
-
-    fn join_queue(&mut self, holder: Holder) -> Result<Action> {
-        let settings = self.request.settings;
-        holder.check()?;
-
-        let mut blocks = Enclosing::of(&self.request.enclosing);
-        blocks.retain(|it| it.block.may_block(&holder.queue, &holder.names()));
-        if blocks.iter().any(|it| it.is_on(settings.database)) {
-            return outcome_of(Failure::Nested, holder.name(0));
-        }
-
-        // The other blocks may be on this database too, but only PostgreSQL can tell.
-        let mut enclosing = Vec::new();
-        if settings.server == Server::Postgres {
-            enclosing.extend(blocks.iter().map(|it| it.block.transaction));
-        }
-
-        let queue = blocks.last().map_or(&holder.queue, |it| &it.block.inner);
-        let place = queue.join(settings.timeout.unwrap_or_else(|| holder.default_timeout()));
-        let queue = queue.id() as u64;
-        Ok(self.wait(Waiter { holder, place, queue, enclosing }))
-    }
-
-    fn wait(&mut self, waiter: Waiter) -> Action {
-        let action = Action {
-            duration: Some(waiter.place.remaining().min(dialect::WAIT_SLICE)),
-            queue: waiter.queue,
-            ..Action::cancellable(TENURE_CLIENT_FENCED_WAIT)
-        };
-        self.phase = Phase::Waiting(waiter);
-        action
-    }
-
-    fn wait_again(&mut self, waiter: Waiter) -> Outcome {
-        waiter.holder.check()?;
-        if waiter.place.remaining().is_zero() {
-            let message = waiter.place.timeout_message();
-            let lock = waiter.holder.name(0);
-            return Ok(Action::outcome(TENURE_CLIENT_FENCED_TIMEOUT, lock, message));
-        }
-        Ok(self.wait(waiter))
-    }
-
-    fn take_turn(&mut self, waiter: Waiter) -> Result<Action> {
-        let Waiter { holder, place, enclosing, .. } = waiter;
-        let turn = place.try_turn();
-        let turn = turn.ok_or_else(|| Error::argument("another call of the queue has its turn"))?;
-
-        let settings = self.request.settings;
-        let mut transactions = Transactions::new(self.id, holder, settings, enclosing, place, turn);
-        let action = transactions.start()?;
-        Ok(self.run(Box::new(transactions), action))
-    }
-
-    fn run(&mut self, transactions: Box<Transactions>, action: Action) -> Action {
-        let is_outcome = action.kind >= TENURE_CLIENT_FENCED_COMMITTED;
-        if !is_outcome {
-            self.phase = Phase::Running(transactions);
-        }
-        action
     }
 }

@@ -1,10 +1,7 @@
-//! Leads the Go and .NET packages through a fenced transaction on the application's own client.
+//! Leads a program through a fenced transaction on its own database client.
 //!
-//! The *host* is the package. It asks for a step, carries out its action, and answers, until the
-//! action is an outcome. No step blocks or does I/O. The *block* is the application's code.
-//!
-//! This is in no installed header, but the packages and the library are upgraded separately, so its
-//! ABI is permanent. `bindings-go/stepper.h` is generated from this file and `abi.rs`.
+//! The *host* is that program, or the Go or .NET package. It asks for a step, carries out its action,
+//! and answers, until the action is an outcome. The *block* is the application's code.
 
 mod abi;
 mod action;
@@ -12,10 +9,10 @@ mod call;
 mod holder;
 mod nesting;
 mod request;
+mod running;
 mod statement;
-mod transactions;
 
-use std::{ffi::CStr, sync::Mutex};
+use std::{ffi::CStr, sync::Mutex, time::Duration};
 
 pub use abi::*;
 use tenure_support::locked;
@@ -26,13 +23,18 @@ use self::{
     request::Request,
 };
 use crate::{
-    boundary::{Output, array, call},
+    boundary::{Output, array, call, timeout},
     error::{Error, Result},
     handles::{self, Object},
-    status::tenure_client_status,
+    status::tenure_client_status::{self, TENURE_CLIENT_BUSY},
 };
 
-/// Checks the arguments of a fenced call, and creates it.
+/// Creates a fenced call, which runs your *block* of code in one transaction on your own connection
+/// to PostgreSQL, MySQL or SQLite. That commits only if no later holder of the lock has written. The
+/// database needs the tables of tenure_client_init_store().
+///
+/// Call tenure_client_fenced_step() and carry out each action, until its kind is
+/// TENURE_CLIENT_FENCED_COMMITTED or higher. The block runs at most once.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn tenure_client_fenced_new(
     request: *const tenure_client_fenced_request,
@@ -50,7 +52,8 @@ pub unsafe extern "C" fn tenure_client_fenced_new(
     })
 }
 
-/// Takes the answer to the last action, and writes the next one.
+/// Takes the answer to the last action, and writes the next one. The first answer is all zeros. This
+/// neither blocks nor does I/O.
 ///
 /// Any status but TENURE_CLIENT_OK is an outcome too, at which nothing was committed and no transaction
 /// is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
@@ -73,7 +76,26 @@ pub unsafe extern "C" fn tenure_client_fenced_step(
     })
 }
 
-/// Frees a call. If it has no outcome yet, the host must roll its transaction back first.
+/// Carries out the action WAIT in the library's own queue: pass its `duration_ms`. Answer DONE after
+/// TENURE_CLIENT_OK, and FAILED after TENURE_CLIENT_BUSY.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_fenced_wait(
+    fenced: tenure_client_fenced,
+    timeout_ms: i64,
+) -> tenure_client_status {
+    call(|| {
+        let limit = timeout(timeout_ms)?.unwrap_or(Duration::MAX);
+        let stepper = handles::get::<Stepper>(fenced.id)?;
+
+        if locked(&stepper.call).wait_for_turn(limit)? {
+            Ok(())
+        } else {
+            Err(Error::new(TENURE_CLIENT_BUSY, "an earlier fenced call has not ended"))
+        }
+    })
+}
+
+/// Frees a call. If it has no outcome yet, roll its transaction back first.
 #[unsafe(no_mangle)]
 pub extern "C" fn tenure_client_fenced_free(fenced: tenure_client_fenced) -> tenure_client_status {
     call(|| handles::remove::<Stepper>(fenced.id).map(drop))

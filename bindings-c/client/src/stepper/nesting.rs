@@ -5,16 +5,9 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use tenure_support::{fenced_nesting::OpenBlock, locked};
+use tenure_support::{fenced::OpenBlock, locked};
 
 use crate::handles::{self, Object};
-
-/// The block of a call, while it runs.
-pub(super) struct Enclosing {
-    pub(super) block: OpenBlock,
-    /// The host's number for its database.
-    pub(super) database: Option<u64>,
-}
 
 /// Makes a block known to the calls inside it, until this is dropped.
 pub(super) struct Registration {
@@ -23,29 +16,22 @@ pub(super) struct Registration {
 
 /// The open blocks of the process, by the handles of their calls.
 #[derive(Default)]
-struct OpenBlocks(Mutex<BTreeMap<u64, Arc<Enclosing>>>);
+struct OpenBlocks(Mutex<BTreeMap<u64, Arc<OpenBlock>>>);
 
 impl Object for OpenBlocks {
     const NAME: &'static str = "table of open blocks";
 }
 
-impl Enclosing {
-    /// Returns the blocks of those `calls` that are still running theirs.
-    pub(super) fn of(calls: &[u64]) -> Vec<Arc<Self>> {
-        let open = handles::of_process::<OpenBlocks>();
-        let open = locked(&open.0);
-        calls.iter().filter_map(|call| open.get(call).cloned()).collect()
-    }
+/// Returns the blocks of those `calls` that are still running theirs.
+pub(super) fn open_blocks(calls: &[u64]) -> Vec<Arc<OpenBlock>> {
+    let open = handles::of_process::<OpenBlocks>();
+    let open = locked(&open.0);
+    calls.iter().filter_map(|call| open.get(call).cloned()).collect()
+}
 
-    /// Returns whether this block is known to be on `database`.
-    pub(super) fn is_on(&self, database: Option<u64>) -> bool {
-        database.is_some() && self.database == database
-    }
-
-    pub(super) fn register(self, call: u64) -> Registration {
-        locked(&handles::of_process::<OpenBlocks>().0).insert(call, Arc::new(self));
-        Registration { call }
-    }
+pub(super) fn register(call: u64, block: Arc<OpenBlock>) -> Registration {
+    locked(&handles::of_process::<OpenBlocks>().0).insert(call, block);
+    Registration { call }
 }
 
 impl Drop for Registration {

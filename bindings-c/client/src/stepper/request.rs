@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tenure::{Access, LockName, Token};
-use tenure_dialects::fenced::{Isolation, Server};
+use tenure_support::fenced::{Isolation, Server};
 
 use super::abi::*;
 use crate::{

@@ -3,13 +3,14 @@
 from .block import FencedBlock
 from .commit import warn_after_commit
 from .database import complete
-from .holder import Holder, LeaseState, received_token
+from .holder import Holder, LeaseState, TimeLimit, received_token
 from .transaction import Transaction
 
 __all__ = [
     "FencedBlock",
     "Holder",
     "LeaseState",
+    "TimeLimit",
     "Transaction",
     "complete",
     "received_token",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Hashable, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, NamedTuple, TypeVar
 
@@ -27,7 +27,7 @@ _SERVERS = {"postgresql": "postgresql", "mysql": "mysql", "mariadb": "mysql", "s
 
 # What an address means if it leaves the host or the port out.
 _DEFAULT_HOSTS = ("localhost", "127.0.0.1", "::1")
-_DEFAULT_PORTS = ("5432", "3306")
+_DEFAULT_PORT = "3306"
 
 # The flag in the status of MySQL's replies.
 _SERVER_STATUS_IN_TRANS = 1
@@ -43,7 +43,7 @@ class Address(NamedTuple):
     @classmethod
     def of(cls, host: object, port: object, name: object) -> Address:
         host = None if host in _DEFAULT_HOSTS else host
-        port = None if str(port) in _DEFAULT_PORTS else port
+        port = None if str(port) == _DEFAULT_PORT else port
         return cls(str(host or ""), str(port or ""), str(name or ""))
 
 
@@ -51,10 +51,27 @@ class Database(ABC):
     """The application's client, for the length of one call."""
 
     server: str
+    # Is equal for the clients that share a pool, an engine or an alias.
+    client_key: Hashable
+    # It is needed only on MySQL and SQLite.
     address: Address
     is_async = False
     # Whether a test framework turns each transaction into a savepoint of its own.
     is_in_test_transaction = False
+
+    @property
+    def number(self) -> int:
+        """Is equal for two clients only if they use the same database.
+
+        On PostgreSQL the machine asks the server about other clients. Elsewhere it cannot.
+        """
+        has_address = self.server != "postgresql" and not self._is_in_memory
+        return hash(self.address if has_address else self.client_key) % 2**64
+
+    @property
+    def _is_in_memory(self) -> bool:
+        name = self.address.name
+        return self.server == "sqlite" and (not name or ":memory:" in name or "mode=memory" in name)
 
     async def connect(self, stack: AsyncExitStack) -> None:  # noqa: B027
         """Take a connection or session from a pool or factory. `stack` gives it back."""

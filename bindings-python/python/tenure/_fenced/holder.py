@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import os
-import weakref
 from collections.abc import Callable
 from typing import NamedTuple, Optional
 
 from .. import _native
-from .database import Address
+from .._errors import LeaseLost
 from .tally import Tally
+
+
+class TimeLimit(NamedTuple):
+    """The `at_most` of a block that is cancelled then."""
+
+    has_passed: Callable[[], bool]
+    error: Callable[[], LeaseLost]
 
 
 class Holder(NamedTuple):
@@ -17,11 +23,26 @@ class Holder(NamedTuple):
 
     # The name and the token of each fence, sorted by name.
     claims: list[tuple[bytes, int]]
-    default_timeout: float
-    check: Callable[[], None]
-    queue_for: Callable[[Address], _native.FencedQueue]
-    # It is `None` for a received token.
-    tally: Optional[Tally]
+    queue: _native.FencedQueue
+    # A received token has none of the rest.
+    ttl: Optional[float] = None
+    # Returns the error of a lease that has ended.
+    loss: Callable[[], Optional[LeaseLost]] = lambda: None
+    tally: Optional[Tally] = None
+    time_limit: Optional[TimeLimit] = None
+
+    def state(self) -> str:
+        """Return the state of the lease for the machine."""
+        if self.time_limit is not None and self.time_limit.has_passed():
+            return "past_time_limit"
+        return "held" if self.loss() is None else "ended"
+
+    def error(self, outcome: str) -> LeaseLost | None:
+        """Return the lease's own error for an outcome, if it has one."""
+        overrun = None if self.time_limit is None else self.time_limit.error
+        if outcome == "lost":
+            return self.loss() or (overrun() if overrun else None)
+        return overrun() if outcome == "time_limit" and overrun else None
 
 
 class LeaseState:
@@ -29,31 +50,10 @@ class LeaseState:
 
     def __init__(self) -> None:
         self.tally = Tally()
-        self._queues: dict[Address, _native.FencedQueue] = {}
-
-    def holder(
-        self, claims: list[tuple[bytes, int]], ttl: float, check: Callable[[], None]
-    ) -> Holder:
-        timeout = ttl * _native.FencedCall.DEFAULT_TIMEOUT_IN_TTLS
-        return Holder(claims, timeout, check, self._queue_for, self.tally)
-
-    def _queue_for(self, address: Address) -> _native.FencedQueue:
-        return self._queues.setdefault(address, _native.FencedQueue())
+        self.queue = _native.FencedQueue()
 
 
 def received_token(name: bytes, token: int) -> Holder:
     """Return the holder for a token without a lease. Nothing tells it of a loss."""
-
-    def queue_for(address: Address) -> _native.FencedQueue:
-        # The calls of a parent never end in its forked child.
-        key = repr((os.getpid(), name, address))
-        queue = _queues.setdefault(key, _native.FencedQueue.of_name(key))
-        queue.note_token(token)
-        return queue
-
-    timeout = _native.FencedCall.DEFAULT_TIMEOUT_WITHOUT_LEASE
-    return Holder([(name, token)], timeout, lambda: None, queue_for, None)
-
-
-# Gives each queue of received tokens one object, for as long as a call uses it.
-_queues: weakref.WeakValueDictionary[str, _native.FencedQueue] = weakref.WeakValueDictionary()
+    # The calls of a parent never end in its forked child.
+    return Holder([(name, token)], _native.FencedQueue.of_name(repr((os.getpid(), name))))

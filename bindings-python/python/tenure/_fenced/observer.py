@@ -24,8 +24,8 @@ class Observer:
         """Return the context in which the call sends one of its own statements."""
         return nullcontext()
 
-    def decided(self, action: str, values: list[str]) -> None:
-        """The dialect has chosen an action other than a statement."""
+    def decided(self, action: str, detail: str) -> None:
+        """The machine has chosen an action. Only a transaction's first statement is reported."""
 
     def committed(self) -> None:
         """A transaction has committed. This may be called more than once for it."""

@@ -35,6 +35,7 @@ class Django(Database):
         self._alias = client.alias
         settings = client.settings_dict
         self.server = server_of(client.vendor)
+        self.client_key = client.alias
         self.address = Address.of(settings["HOST"], settings["PORT"], settings["NAME"])
         # Restores the routes of reads when the block ends.
         self._routes = ExitStack()

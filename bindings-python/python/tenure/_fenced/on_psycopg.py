@@ -7,14 +7,12 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict
 from psycopg.rows import tuple_row
 
 from .commit import Commit
 from .database import (
     MULTI_LOCK_ADVICE,
     PLACEHOLDER,
-    Address,
     Database,
     Verify,
     class_names,
@@ -41,7 +39,7 @@ class Psycopg(Database):
         self.is_async = "AsyncConnectionPool" in pool_classes or isinstance(
             client, psycopg.AsyncConnection
         )
-        self.address = _address_of_pool(client) if pool_classes else _address_of(client)
+        self.client_key = id(client)
 
     async def connect(self, stack: AsyncExitStack) -> None:
         if self._pool is not None:
@@ -78,17 +76,3 @@ class Psycopg(Database):
             raise psycopg.OperationalError("the connection is closed")
         with commit.sending():
             await transaction.aclose()
-
-
-def _address_of(connection: psycopg.BaseConnection[Any]) -> Address:
-    info = connection.info
-    return Address.of(info.host, info.port, info.dbname)
-
-
-def _address_of_pool(pool: Any) -> Address:  # noqa: ANN401
-    settings = pool.kwargs or {}
-    if callable(pool.conninfo) or callable(settings):
-        return Address.of(None, None, f"pool {id(pool)}")
-
-    settings = {**conninfo_to_dict(pool.conninfo), **settings}
-    return Address.of(settings.get("host"), settings.get("port"), settings.get("dbname"))

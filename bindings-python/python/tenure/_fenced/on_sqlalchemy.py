@@ -88,6 +88,7 @@ class SqlAlchemy(Database):
         url = self._bind.engine.url
         self.is_async = blocking(client) is not client
         self.server = server_of(self._bind.dialect.name)
+        self.client_key = id(self._bind.engine)
         self.address = Address.of(url.host, url.port, url.database)
 
     async def connect(self, stack: AsyncExitStack) -> None:

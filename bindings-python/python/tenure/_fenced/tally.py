@@ -53,7 +53,7 @@ class Tally:
         error.committed = self._committed
         figures = _native.FencedCall.describe_commits(error.committed, error.commit_unknown)
         message = self._errors.setdefault(error, str(error))
-        error.args = (f"{message}; {figures}",)
+        error.args = (message + figures,)
 
     def update(self, error: BaseException | None) -> None:
         """Make the figures current, if `error` is or contains an error of the lease."""

@@ -59,9 +59,16 @@ class Transaction:
 
     def run(self, holder: Holder) -> AbstractAsyncContextManager[Any]:
         """Return the context manager that runs the transaction with the tokens of `holder`."""
-        timeout = holder.default_timeout if self._timeout is None else self._timeout
-        options = Options(self._isolation, timeout, self._idle_timeout)
-        return Call(holder, self._database, options).run()
+        database = self._database
+        options = Options(
+            server=database.server,
+            database=database.number,
+            isolation=self._isolation,
+            timeout=self._timeout,
+            idle_timeout=self._idle_timeout,
+            is_in_test_transaction=database.is_in_test_transaction,
+        )
+        return Call(holder, database, options).run()
 
 
 def _database_of(client: object) -> Database:

@@ -69,10 +69,10 @@ class ObservedCall(Observer):
     def waits_for(self, other: ObservedCall) -> bool:
         is_waiting = self._queue is not None and self._turn is None and not self.side.has_ended
         is_ahead = other._turn is not None and not other._turn.has_ended
-        return is_waiting and is_ahead and other._queue is self._queue and other.side != self.side
+        is_same_queue = self._queue and other._queue and self._queue.id == other._queue.id
+        return bool(is_waiting and is_ahead and is_same_queue) and other.side != self.side
 
     async def starting(self, queue: _native.FencedQueue, is_async: bool) -> None:
-        self._is_installing = not queue.has_installed
         if self._prepare is not None:
             await self._prepare(self, is_async)
         self._queue = queue
@@ -88,18 +88,17 @@ class ObservedCall(Observer):
         finally:
             being_sent.reset(previous)
 
-    def decided(self, action: str, values: list[str]) -> None:
-        if action == "commit_and_continue":
+    def decided(self, action: str, detail: str) -> None:
+        if action == "begin":
+            self._is_installing = detail == "install"
+        elif action == "commit_install":
             self._expect_commit(f"installs {self._tokens}")
-            self._is_installing = False
         elif action == "run_block":
             self.side.native.report_step("is admitted")
             self._is_in_block = True
         elif action == "commit":
             self._expect_commit("commits")
-        elif action == "roll_back_and_continue":
-            self._is_installing = values[0] == "install"
-        elif action == "fail" and values[0] == "stale":
+        elif action == "end" and detail == "stale":
             self.side.native.report_step("is rejected")
 
     def committed(self) -> None:

@@ -25,6 +25,9 @@ mod election;
 mod endpoint;
 mod etcd_gateway;
 mod fence;
+// The machine's own tests run this model too.
+#[path = "../../../../adapters/fenced/tests/model/mod.rs"]
+mod fenced_model;
 mod json;
 pub mod lease;
 mod order;
@@ -54,11 +57,12 @@ pub struct Target {
 }
 
 /// All fuzz targets.
-pub const TARGETS: [Target; 22] = [
+pub const TARGETS: [Target; 23] = [
     Target { name: "lease", run: lease::target },
     Target { name: "quorum", run: quorum::target },
     Target { name: "election", run: election::target },
     Target { name: "fence", run: fence::target },
+    Target { name: "fenced", run: |bytes| drop(fenced_model::run(bytes)) },
     Target { name: "config", run: config::target },
     Target { name: "resp", run: resp::target },
     Target { name: "redis_conversation", run: conversation::target },

@@ -3,8 +3,9 @@
 use std::{error::Error, fmt};
 
 use tenure_core::{LossReason, StaleToken};
-use tenure_dialects::fenced::{self as dialect, Claim};
-use tenure_store::{ErrorKind, Excerpt, FenceError};
+use tenure_dialects::fenced as dialect;
+use tenure_store::{ErrorKind, FenceError};
+use tenure_support::fenced::{Failure, Outcome};
 
 /// The error of a [`Fenced`](super::Fenced) transaction.
 #[derive(Debug)]
@@ -57,36 +58,21 @@ impl FencedError {
         }
     }
 
-    /// Converts an error of the dialect. `client_error` is that of the last statement, if it failed.
-    pub(super) fn new(
-        error: dialect::Error,
-        claims: &[Claim<'_>],
-        client_error: Option<tokio_postgres::Error>,
-    ) -> Self {
-        let text = about(claims.get(error.claim()), error);
-        match error {
-            dialect::Error::Stale { stale, .. } => Self::Stale(stale),
-            dialect::Error::Blocked { .. } => Self::Timeout(text),
-            dialect::Error::NotInitialised => Self::NotInitialised,
-            dialect::Error::Permission => {
-                client_error.map_or(Self::Refused(text), Self::Permission)
-            }
-            dialect::Error::Aborted | dialect::Error::Ended => Self::NotCommitted(text),
-            dialect::Error::Client => client_error.map_or(Self::Refused(text), Self::Database),
-            dialect::Error::NameTooLong { .. }
-            | dialect::Error::Nested
-            | dialect::Error::AlreadyOpen
-            | dialect::Error::NoTransaction
-            | dialect::Error::InstallUndone
-            | dialect::Error::Garbled => Self::Refused(text),
+    /// Converts the end of a call. `loss` is why its lease has ended, if it has.
+    pub(super) fn new(failure: Failure<tokio_postgres::Error>, loss: Option<LossReason>) -> Self {
+        match (failure.outcome, failure.cause) {
+            (Outcome::Lost, _) => Self::Lost(loss.unwrap_or(LossReason::Expired)),
+            (Outcome::TimeLimit, _) => Self::TimeLimit,
+            (Outcome::Stale(stale), _) => Self::Stale(stale),
+            (Outcome::Timeout, _) => Self::Timeout(failure.message),
+            (Outcome::NotInitialised, _) => Self::NotInitialised,
+            (Outcome::NotCommitted, _) => Self::NotCommitted(failure.message),
+            (Outcome::Permission, Some(error)) => Self::Permission(error),
+            (Outcome::ClientFailed, Some(error)) => Self::Database(error),
+            (Outcome::CommitUnknown, Some(error)) => Self::CommitUnknown(error),
+            _ => Self::Refused(failure.message),
         }
     }
-}
-
-/// Returns `message`, preceded by the name of the claim's lock if there is one.
-pub(super) fn about(claim: Option<&Claim<'_>>, message: impl fmt::Display) -> String {
-    let name = claim.map(|claim| Excerpt::of(claim.name));
-    name.map_or_else(|| message.to_string(), |name| format!("lock \"{name}\": {message}"))
 }
 
 impl From<tokio_postgres::Error> for FencedError {
@@ -107,7 +93,7 @@ impl fmt::Display for FencedError {
             Self::Timeout(text) | Self::Refused(text) | Self::NotCommitted(text) => {
                 f.write_str(text)
             }
-            Self::Database(_) => f.write_str("the fenced transaction failed, and did not commit"),
+            Self::Database(_) => dialect::Error::Client.fmt(f),
             Self::CommitUnknown(_) => f.write_str(dialect::COMMIT_UNKNOWN),
             Self::Acquire { error, .. } => error.fmt(f),
             Self::TimeLimit => f.write_str(

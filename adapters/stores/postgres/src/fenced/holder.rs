@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use tenure_core::LossReason;
-use tenure_dialects::fenced::{self as dialect, Claim};
 use tenure_store::LockName;
-use tenure_support::fenced_queue::FencedQueue;
+use tenure_support::fenced::{self, Claim, FencedQueue, LeaseState, READER, Request, Server};
 
 use super::error::FencedError;
 
@@ -23,6 +22,9 @@ pub trait FencedLease: Sync {
 
     /// Reads the clock, and returns why the lease is lost, if it is.
     fn loss(&self) -> Option<LossReason>;
+
+    /// Reads the clock, and returns whether the time limit has passed, even after a loss.
+    fn is_past_time_limit(&self) -> bool;
 }
 
 #[derive(Clone, Copy)]
@@ -33,43 +35,34 @@ pub(super) enum Holder<'a> {
 }
 
 impl<'a> Holder<'a> {
-    /// Returns the fences and their tokens, sorted by name.
-    pub(super) fn claims(self) -> Result<Vec<Claim<'a>>, FencedError> {
+    /// Returns a request without options, and the holder's queue.
+    pub(super) fn request(self) -> Result<(Request<'a>, FencedQueue), FencedError> {
         match self {
             Self::Lease(lease) => {
-                let refusal = || FencedError::Refused(dialect::READER.to_owned());
-                let mut claims = lease.claims().ok_or_else(refusal)?;
-                claims.sort_by_key(|claim| claim.name);
-                Ok(claims)
+                let claims =
+                    lease.claims().ok_or_else(|| FencedError::Refused(READER.to_owned()))?;
+                let queue = lease.queue();
+                Ok((Request::new(queue.lease(lease.ttl()), claims, Server::Postgres), queue))
             }
-            Self::Remote(claim) => match LockName::new(claim.name) {
-                Ok(_) => Ok(vec![claim]),
-                Err(error) => Err(FencedError::Refused(error.to_string())),
-            },
-        }
-    }
-
-    pub(super) fn default_timeout(self) -> Duration {
-        match self {
-            Self::Lease(lease) => lease.ttl().saturating_mul(dialect::DEFAULT_TIMEOUT_IN_TTLS),
-            Self::Remote(_) => dialect::DEFAULT_TIMEOUT_WITHOUT_LEASE,
-        }
-    }
-
-    pub(super) fn queue(self) -> FencedQueue {
-        match self {
-            Self::Lease(lease) => lease.queue(),
             Self::Remote(claim) => {
-                let queue = FencedQueue::of_name(claim.name);
-                queue.note_token(claim.token);
-                queue
+                LockName::new(claim.name).map_err(|it| FencedError::Refused(it.to_string()))?;
+                let request = Request::new(fenced::Holder::Remote, vec![claim], Server::Postgres);
+                Ok((request, FencedQueue::of_name(claim.name)))
             }
         }
     }
 
-    /// Fails if the lease is known to be lost.
-    pub(super) fn check(self) -> Result<(), FencedError> {
-        let Self::Lease(lease) = self else { return Ok(()) };
-        lease.loss().map_or(Ok(()), |reason| Err(FencedError::Lost(reason)))
+    pub(super) fn loss(self) -> Option<LossReason> {
+        if let Self::Lease(lease) = self { lease.loss() } else { None }
+    }
+}
+
+impl fenced::Lease for Holder<'_> {
+    fn state(&self) -> LeaseState {
+        match self {
+            Self::Lease(lease) if lease.is_past_time_limit() => LeaseState::PastTimeLimit,
+            Self::Lease(lease) if lease.loss().is_some() => LeaseState::Ended,
+            Self::Lease(_) | Self::Remote(_) => LeaseState::Held,
+        }
     }
 }

@@ -7,24 +7,15 @@ mod error;
 mod holder;
 mod transaction;
 
-use std::{fmt, pin::pin, time::Duration};
+use std::{fmt, time::Duration};
 
 pub use error::FencedError;
 pub use holder::FencedLease;
 use tenure_core::Token;
-use tenure_dialects::fenced::{
-    self as dialect, Attempt, Call, Claim, Progress, Server, Stage, TransactionId,
-};
-use tenure_support::{
-    fenced_nesting::OpenBlock,
-    fenced_queue::{FencedQueue, Place, Turn},
-};
+use tenure_support::fenced::{Claim, Request, Runner};
 use tokio_postgres::{Client, IsolationLevel, Transaction};
 
-use self::{
-    holder::Holder,
-    transaction::{Next, begin, commit, exchange},
-};
+use self::{holder::Holder, transaction::begin};
 
 /// Runs `block` in a transaction that commits only if no holder of the lock `name` with a higher
 /// `token` has written. It is for a service that has received the token, or has a ticket.
@@ -55,19 +46,12 @@ pub fn build_fenced(name: &(impl AsRef<[u8]> + ?Sized), token: Token) -> Fenced<
 #[must_use = "nothing happens before `run`"]
 pub struct Fenced<'a> {
     holder: Holder<'a>,
-    queue: FencedQueue,
     isolation: Option<IsolationLevel>,
-    timeout: Duration,
+    timeout: Option<Duration>,
     idle_timeout: Option<Duration>,
-    admission: Option<Admission>,
-}
-
-/// A call that has reached the front of its queue.
-struct Admission {
-    place: Place,
-    turn: Turn,
-    /// The transactions whose blocks enclose the call, and may have locked its fences.
-    enclosing: Vec<TransactionId>,
+    can_stop_block: bool,
+    /// The call, once it has reached the front of its queue.
+    admitted: Option<Runner<'a, Holder<'a>>>,
 }
 
 impl<'a> Fenced<'a> {
@@ -76,12 +60,22 @@ impl<'a> Fenced<'a> {
         Self::of(Holder::Lease(lease))
     }
 
-    fn of(holder: Holder<'a>) -> Self {
-        let queue = holder.queue();
-        queue.commits().record_call();
+    const fn of(holder: Holder<'a>) -> Self {
+        Self {
+            holder,
+            isolation: None,
+            timeout: None,
+            idle_timeout: None,
+            can_stop_block: false,
+            admitted: None,
+        }
+    }
 
-        let timeout = holder.default_timeout();
-        Self { holder, queue, isolation: None, timeout, idle_timeout: None, admission: None }
+    /// Says that the caller drops the block at the lease's time limit.
+    #[doc(hidden)]
+    pub const fn stopping_block(mut self) -> Self {
+        self.can_stop_block = true;
+        self
     }
 
     /// Sets the transaction's isolation level. The default is the session's.
@@ -93,7 +87,7 @@ impl<'a> Fenced<'a> {
     /// Sets how long the call waits behind one other transaction. The default is two TTLs. It does not
     /// apply to the block's own statements.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.timeout = Some(timeout);
         self
     }
 
@@ -112,7 +106,7 @@ impl<'a> Fenced<'a> {
     ///
     /// [`FencedError::Lost`] or [`FencedError::Timeout`], and [`FencedError::Refused`] for a reader.
     pub async fn wait_for_turn(mut self) -> Result<Self, FencedError> {
-        self.admission = Some(self.admit().await?);
+        self.admitted = Some(self.admit().await?);
         Ok(self)
     }
 
@@ -133,89 +127,35 @@ impl<'a> Fenced<'a> {
         client: &mut Client,
         block: impl AsyncFnOnce(&mut Transaction<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let Admission { place, turn, enclosing } = self.admit().await?;
-        let claims = self.holder.claims()?;
-        let call = Call {
-            dialect: Server::Postgres.dialect(),
-            claims: &claims,
-            isolation: None,
-            idle_timeout: self.idle_timeout,
-            enclosing: &enclosing,
-            is_in_test_transaction: false,
+        let mut runner = self.admit().await?;
+        runner.set_idle_timeout(self.idle_timeout);
+        let explain = |failure| FencedError::new(failure, self.holder.loss());
+
+        let mut open = loop {
+            if let Some(open) =
+                runner.check(begin(client, self.isolation)).await.map_err(explain)?
+            {
+                break open;
+            }
         };
-
-        // Each pass is one transaction. Earlier ones install the token or are rolled back and
-        // retried, and the last one runs the block.
-        let mut progress = self.first_stage(&call);
-        loop {
-            self.holder.check()?;
-            progress.newest_token = place.newest_token();
-            let (mut attempt, step) = Attempt::start(&call, progress, place.remaining());
-            let mut transaction = begin(client, self.isolation, &call).await?;
-
-            match exchange(&transaction, &call, &mut attempt, step).await? {
-                Next::CommitAndContinue(next) => {
-                    transaction.commit().await.map_err(FencedError::Database)?;
-                    progress = next;
-                }
-                Next::RollBackAndContinue(next) => {
-                    transaction.rollback().await.map_err(FencedError::Database)?;
-                    progress = next;
-                }
-                Next::RunBlock(id) => {
-                    let outcome = self.queue.commits().begin_block();
-                    self.holder.check()?;
-                    turn.begin_block();
-                    let open = OpenBlock::new(self.queue.clone(), &names(&claims), id);
-                    let output = open.scope(block(&mut transaction)).await?;
-
-                    let step = attempt.after_block(&call);
-                    exchange(&transaction, &call, &mut attempt, step).await?;
-                    commit(transaction, outcome).await?;
-                    return Ok(output);
-                }
-                Next::Commit => unreachable!("the block comes first"),
-            }
-        }
+        let output = runner.scope(block(&mut open.0)).await?;
+        runner.commit(open).await.map_err(explain)?;
+        Ok(output)
     }
 
-    async fn admit(&mut self) -> Result<Admission, FencedError> {
-        if let Some(admission) = self.admission.take() {
-            return Ok(admission);
+    async fn admit(&mut self) -> Result<Runner<'a, Holder<'a>>, FencedError> {
+        if let Some(runner) = self.admitted.take() {
+            return Ok(runner);
         }
-        let claims = self.holder.claims()?;
 
-        let blocks = OpenBlock::enclosing(&self.queue, &names(&claims));
-        let enclosing = blocks.iter().map(|block| block.transaction).collect();
-        let place = blocks.last().map_or(&self.queue, |block| &block.inner).join(self.timeout);
+        let Self { holder, timeout, can_stop_block, .. } = *self;
+        let (request, queue) = holder.request()?;
+        let request = Request { timeout, can_stop_block, ..request };
 
-        let mut waiting = pin!(place.wait());
-        loop {
-            self.holder.check()?;
-            let slice = place.remaining().min(dialect::WAIT_SLICE);
-            if let Ok(turn) = tokio::time::timeout(slice, &mut waiting).await {
-                return Ok(Admission { place, turn, enclosing });
-            }
-            if place.remaining().is_zero() {
-                let text = error::about(claims.first(), place.timeout_message());
-                return Err(FencedError::Timeout(text));
-            }
-        }
+        let mut runner = Runner::new(request, &queue, holder);
+        runner.wait_for_turn().await.map_err(|failure| FencedError::new(failure, holder.loss()))?;
+        Ok(runner)
     }
-
-    fn first_stage(&self, call: &Call<'_>) -> Progress {
-        if !call.enclosing.is_empty() {
-            Stage::Probe.into()
-        } else if self.queue.has_installed() {
-            Stage::Work.into()
-        } else {
-            Stage::Install.into()
-        }
-    }
-}
-
-fn names<'a>(claims: &[Claim<'a>]) -> Vec<&'a [u8]> {
-    claims.iter().map(|claim| claim.name).collect()
 }
 
 impl fmt::Debug for Fenced<'_> {

@@ -14,7 +14,7 @@ use tenure_postgres::{
     tokio_postgres::{Client, IsolationLevel, Transaction, error::SqlState},
 };
 use tenure_servers::postgres;
-use tenure_support::fenced_queue::FencedQueue;
+use tenure_support::fenced::FencedQueue;
 use tokio::sync::Notify;
 
 use crate::{
@@ -65,6 +65,10 @@ impl FencedLease for Lease {
 
     fn queue(&self) -> FencedQueue {
         self.queue.clone()
+    }
+
+    fn is_past_time_limit(&self) -> bool {
+        false
     }
 
     fn loss(&self) -> Option<LossReason> {

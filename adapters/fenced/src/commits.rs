@@ -1,6 +1,8 @@
 //! Counts the commits of one lease's fenced transactions, for the error of a lost lease.
 
-use std::{
+use alloc::sync::Arc;
+use core::{
+    fmt,
     iter::Sum,
     sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst},
 };
@@ -14,9 +16,9 @@ pub struct CommitCounter {
     undecided: AtomicU32,
 }
 
-/// What a [`CommitCounter`] showed at one time.
+/// What a [`CommitCounter`] showed at one time. `Display` gives the end of the message of a lost
+/// lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CommitCount {
     /// Whether a fenced transaction was requested at all.
     pub has_calls: bool,
@@ -29,23 +31,15 @@ pub struct CommitCount {
 /// A transaction whose block is about to run. Dropping it counts as a rollback, unless it is
 /// [committing](Self::begin_commit).
 #[derive(Debug)]
-pub struct Undecided<'a> {
-    counter: &'a CommitCounter,
+pub(crate) struct Undecided {
+    counter: Arc<CommitCounter>,
     is_committing: bool,
 }
 
 impl CommitCounter {
     /// Records that a fenced transaction was requested.
-    pub fn record_call(&self) {
+    pub(crate) fn record_call(&self) {
         self.has_calls.store(true, SeqCst);
-    }
-
-    /// Records that a transaction may commit. Check the lease after this, so that either the block
-    /// does not run, or the error of the loss counts it.
-    #[must_use]
-    pub fn begin_block(&self) -> Undecided<'_> {
-        self.undecided.fetch_add(1, SeqCst);
-        Undecided { counter: self, is_committing: false }
     }
 
     /// Reads the counters.
@@ -59,29 +53,50 @@ impl CommitCounter {
     }
 }
 
-impl Undecided<'_> {
+impl Undecided {
+    /// Records that a transaction may commit.
+    pub(crate) fn begin_block(counter: &Arc<CommitCounter>) -> Self {
+        counter.undecided.fetch_add(1, SeqCst);
+        Self { counter: Arc::clone(counter), is_committing: false }
+    }
+
     /// Records that the commit is about to be sent. Without a verdict, it stays unknown.
-    pub const fn begin_commit(&mut self) {
+    pub(crate) const fn begin_commit(&mut self) {
         self.is_committing = true;
     }
 
     /// Records that the server has committed.
-    pub fn committed(mut self) {
+    pub(crate) fn committed(mut self) {
         self.counter.committed.fetch_add(1, SeqCst);
         self.is_committing = false;
     }
 
     /// Records that the server has refused the commit.
-    pub fn refused(mut self) {
+    pub(crate) fn refused(mut self) {
         self.is_committing = false;
     }
 }
 
-impl Drop for Undecided<'_> {
+impl Drop for Undecided {
     fn drop(&mut self) {
         if !self.is_committing {
             self.counter.undecided.fetch_sub(1, SeqCst);
         }
+    }
+}
+
+impl fmt::Display for CommitCount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.has_calls {
+            return Ok(());
+        }
+
+        let plural = if self.committed == 1 { "" } else { "s" };
+        write!(f, "; {} fenced transaction{plural} committed", self.committed)?;
+        if self.is_unknown {
+            f.write_str(", and the outcome of another is unknown")?;
+        }
+        Ok(())
     }
 }
 
