@@ -4,6 +4,9 @@ import { LeaseGroup } from "../lease/lease-group.js";
 import type { Turn } from "./period.js";
 import { workHook } from "../base/work-hook.js";
 
+type AnyLease = HeldLease | LeaseGroup;
+type Callback<Lease, T> = (lease: Lease) => T | PromiseLike<T>;
+
 /** Calling a generator function runs nothing, so its body would run without the lock. @internal */
 export function refuseGenerator(callback: object): void {
   if (!Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) return;
@@ -11,21 +14,48 @@ export function refuseGenerator(callback: object): void {
 }
 
 /** Runs `callback` under `lease` and releases it, unless `signal` has aborted since the grant. @internal */
-export async function runUnder<Lease extends HeldLease | LeaseGroup, T>(
+export function runUnder<Lease extends AnyLease, T>(
   lease: Lease,
   signal: AbortSignal | undefined,
-  callback: (lease: Lease) => T | PromiseLike<T>,
+  callback: Callback<Lease, T>,
 ): Promise<T> {
-  let running: Promise<T> | undefined;
+  return lease instanceof LeaseGroup ? runUnderGroup(lease, signal, callback) : run(lease, signal, callback, release);
+}
+
+/** After a loss, the rest of a group still protects the work, so it is released only once that has stopped. */
+function runUnderGroup<Group extends AnyLease, T>(
+  group: Group,
+  signal: AbortSignal | undefined,
+  callback: Callback<Group, T>,
+): Promise<T> {
+  let work: Promise<T> | undefined;
+  let hasStopped = false;
+
+  const start = () => {
+    const returned = callback(group);
+    if (!mayBePromise(returned)) return returned;
+    work = Promise.resolve(returned).finally(() => (hasStopped = true));
+    return work;
+  };
+  const releaseAfterWork = () => {
+    if (!work || hasStopped) return release(group);
+    void Promise.allSettled([work]).then(() => release(group));
+    return undefined;
+  };
+  return run(group, signal, start, releaseAfterWork);
+}
+
+async function run<Lease extends AnyLease, T>(
+  lease: Lease,
+  signal: AbortSignal | undefined,
+  callback: Callback<Lease, T>,
+  releaseAfterFailure: (lease: Lease) => Promise<unknown> | undefined,
+): Promise<T> {
   let result: T;
   try {
     if (signal?.aborted) throw signal.reason;
     lease.throwIfLost();
-    const returned = callback(lease);
-    if (Object(returned) === returned) running = Promise.resolve(returned);
-    if (running) workHook.onWork?.(running);
-    if (running && lease instanceof LeaseGroup) running = running.finally(() => (running = undefined));
-    result = await (running ? Promise.race([running, lease.lost()]) : returned);
+    result = await untilLost(lease, callback(lease));
     if (lease.transactions) await lease.transactions.close();
     lease.throwIfLost();
   } catch (error) {
@@ -34,21 +64,38 @@ export async function runUnder<Lease extends HeldLease | LeaseGroup, T>(
     try {
       if (lease.transactions) await lease.transactions.close(error);
     } finally {
-      const release = () => lease.release();
-      // After a loss, the rest of a group still protects the work until that has stopped.
-      if (running && lease instanceof LeaseGroup) void running.then(release, release);
-      else await release();
+      await releaseAfterFailure(lease);
     }
     throw error;
   }
 
-  try {
-    await ("done" in lease ? (lease as Turn).done() : lease.release());
-  } finally {
-    // A task of the callback may have made the lease's first call while a period was recorded.
-    if (lease.transactions) await lease.transactions.close();
-  }
+  await ("done" in lease ? recordJob(lease as Turn) : lease.release());
   lease.workEnded();
   lease.throwIfGone();
   return result;
+}
+
+function untilLost<T>(lease: AnyLease, returned: T | PromiseLike<T>): T | PromiseLike<T> {
+  if (!mayBePromise(returned)) return returned;
+
+  const work = Promise.resolve(returned);
+  workHook.onWork?.(work);
+  return Promise.race([work, lease.lost()]);
+}
+
+async function recordJob(turn: Turn): Promise<void> {
+  try {
+    await turn.done();
+  } finally {
+    // A task of the callback may have made the lease's first fenced call meanwhile.
+    if (turn.transactions) await turn.transactions.close();
+  }
+}
+
+function release(lease: AnyLease): Promise<boolean> {
+  return lease.release();
+}
+
+function mayBePromise(value: unknown): boolean {
+  return Object(value) === value;
 }
