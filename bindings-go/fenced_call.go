@@ -26,7 +26,7 @@ type fencedCall struct {
 	// ownErr is the error of the acquire or the block, and clientErr the first of the last transaction.
 	ownErr, clientErr error
 
-	hasBegun, hasCommitted, isUnknown bool
+	isCounted, hasCommitted, isUnknown bool
 }
 
 // rollbackWait keeps a silent server from holding up a call that has failed, and its lock with it. The
@@ -67,7 +67,7 @@ func (c *fencedCall) adopt(lease *Lease) {
 func (c *fencedCall) end(ctx context.Context) {
 	c.endWaits()
 	c.rollBack(ctx)
-	if c.hasBegun && c.lease != nil {
+	if c.isCounted {
 		c.lease.commits.close(c.hasCommitted, c.isUnknown)
 	}
 
@@ -137,6 +137,12 @@ func (c *fencedCall) wait(event <-chan struct{}, limit time.Duration) answer {
 func (c *fencedCall) runBlock(ctx context.Context, limit time.Duration) answer {
 	ctx = c.steps.enclose(ctx)
 	if c.lease != nil {
+		// In this order, either the block does not run, or the error of a loss knows of it.
+		c.lease.commits.open()
+		c.isCounted = true
+		if _, err := c.lease.Remaining(); err != nil {
+			return answer{kind: C.TENURE_CLIENT_FENCED_CANCELLED}
+		}
 		ctx = c.lease.enclose(ctx)
 	}
 
@@ -176,7 +182,7 @@ func (c *fencedCall) useClient(ctx context.Context, next action) answer {
 func (c *fencedCall) send(ctx context.Context, next action) ([]string, error) {
 	switch next.kind {
 	case C.TENURE_CLIENT_FENCED_BEGIN:
-		c.noteBegin()
+		c.clientErr = nil
 		return nil, c.client.begin(ctx, next.isolation)
 	case C.TENURE_CLIENT_FENCED_QUERY:
 		return c.client.query(ctx, next.text, next.values)
@@ -196,16 +202,6 @@ func (c *fencedCall) rollBack(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackWait)
 	defer cancel()
 	c.client.rollBack(ctx)
-}
-
-// noteBegin counts the call as open before the stepper checks the lease for the block. So either the
-// block does not run, or the error of a loss knows of it.
-func (c *fencedCall) noteBegin() {
-	c.clientErr = nil
-	if !c.hasBegun && c.lease != nil {
-		c.lease.commits.open()
-	}
-	c.hasBegun = true
 }
 
 // conclude returns the error for an outcome.
