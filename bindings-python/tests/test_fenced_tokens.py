@@ -54,10 +54,6 @@ def test_a_bad_name_or_token_is_refused(postgres, lock, token, kind):
         tenure.fenced(lock, token, connection)
 
 
-def test_the_default_timeout_is_a_minute():
-    assert holders.received_token(b"job", 1).default_timeout == 60
-
-
 @case(BOTH_KINDS)
 async def test_calls_for_one_name_wait_without_a_connection(client, name):
     async with Paused(client, received(name, 1)):

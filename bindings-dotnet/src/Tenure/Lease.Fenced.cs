@@ -85,6 +85,7 @@ public partial class Lease
         CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(block);
+        Tally.RecordCall();
         var call = new FencedCall<TTransaction>(
             Origin.OfLease(this), client, (transaction, _, token) => block(transaction, token), cancellationToken);
         return call.RunAsync(options);

@@ -24,6 +24,9 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// <summary>The transaction of the acquire. The lease may end on a thread that does not see it.</summary>
     private readonly KeptLeases? origin;
 
+    /// <summary>Whether anything but fenced transactions may depend on the lease, and so must learn of a loss.</summary>
+    private volatile bool isReliedOn;
+
     // Guards the fields below it.
     private readonly object gate = new();
     private readonly HashSet<Task> blockingCalls = [];
@@ -37,6 +40,7 @@ public partial class Lease : IAsyncDisposable, IDisposable
         handle = grant.Handle;
         isExclusive = acquisition.Request.IsExclusive;
         origin = acquisition.Transaction;
+        isReliedOn = origin is not null || acquisition.Request.Schedule is not null || acquisition.HasTimeLimit;
         lost = new(stopping);
         Store = store;
         Members = acquisition.Request.Members;
@@ -73,34 +77,39 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// one of them and delay the others, so await there instead of blocking. Usually such code still needs the pool. A callback's
     /// exception goes to <see cref="TaskScheduler.UnobservedTaskException"/>.
     /// </remarks>
-    public CancellationToken Stopping => stopping.Token;
+    public CancellationToken Stopping => ReliedOn().stopping.Token;
 
     /// <summary>Is cancelled when the lease is lost, and not by the grace period or a release.</summary>
     /// <remarks>Its callbacks run like those of <see cref="Stopping"/>, on another thread, so neither delays the other.</remarks>
-    public CancellationToken Lost => lost.Token;
+    public CancellationToken Lost => ReliedOn().LostToken;
 
     /// <summary>Whether the lease is valid now, which it is in its grace period. This only reads the clock.</summary>
-    public bool IsHeld
-    {
-        get
-        {
-            // Remaining is rounded down, and so is zero in the last millisecond.
-            lock (gate)
-                return !HasEnded && Native.tenure_client_held(handle, out _) == Status.Ok;
-        }
-    }
+    public bool IsHeld => ReliedOn().IsValid;
 
     /// <summary>The time until the deadline: zero if the lease has ended, and null for a held session lock.</summary>
     public TimeSpan? Remaining
     {
         get
         {
+            isReliedOn = true;
             lock (gate)
             {
                 if (HasEnded || Native.tenure_client_held(handle, out var remainingMs) != Status.Ok)
                     return TimeSpan.Zero;
                 return remainingMs == Arguments.Forever ? null : Results.Duration(remainingMs);
             }
+        }
+    }
+
+    internal CancellationToken LostToken => lost.Token;
+
+    internal bool IsValid
+    {
+        get
+        {
+            // Remaining is rounded down, and so is zero in the last millisecond.
+            lock (gate)
+                return !HasEnded && Native.tenure_client_held(handle, out _) == Status.Ok;
         }
     }
 
@@ -130,6 +139,7 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// </exception>
     public void ThrowIfStopping()
     {
+        isReliedOn = true;
         Exception? cause;
         lock (gate)
             cause = HasEnded ? Ended() : GetStopCause() ?? GetCancellation();
@@ -196,11 +206,14 @@ public partial class Lease : IAsyncDisposable, IDisposable
     public Task<bool> CompleteAsync() => TryEnd(complete: true) ?? Task.FromException<bool>(Ended());
 
     /// <summary>Does what <see cref="ReleaseAsync"/> does. If the lease was already released, it only waits for that.</summary>
-    /// <exception cref="LeaseLostException">The lease was lost, so the work may have overlapped with another holder's.</exception>
+    /// <exception cref="LeaseLostException">
+    /// The lease was lost, so the work may have overlapped with another holder's. That is only logged if the lease was used for
+    /// nothing but its tokens and calls of <c>FencedAsync</c> that have all committed, and has no schedule and no time limit.
+    /// </exception>
     public ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        return new(TryEnd(complete: false) ?? ended!);
+        return new(TryEnd(complete: false, disposes: true) ?? ended!);
     }
 
     /// <summary>Like <see cref="ReleaseAsync"/>, but blocks this thread, and needs none from the pool.</summary>
@@ -216,7 +229,7 @@ public partial class Lease : IAsyncDisposable, IDisposable
     public void Dispose()
     {
         GC.SuppressFinalize(this);
-        if (TryEnd(complete: false, blocking: true) is { } ending)
+        if (TryEnd(complete: false, blocking: true, disposes: true) is { } ending)
             ending.GetAwaiter().GetResult();
         else if (!stopping.IsInCallback)
             ended!.Wait();
@@ -246,10 +259,19 @@ public partial class Lease : IAsyncDisposable, IDisposable
     }
 
     /// <summary>Like <see cref="Outcome.Check"/>, for a call that can report the loss of this lease.</summary>
-    private protected Status Check(Status status) =>
-        status == Status.Ok ? status : throw Tally.Add(Outcome.LastError(status).ToException());
+    private protected Status Check(Status status)
+    {
+        isReliedOn = true;
+        return status == Status.Ok ? status : throw Tally.Add(Outcome.LastError(status).ToException());
+    }
 
     private static ObjectDisposedException Ended() => new(nameof(Lease), "The lease was released or detached.");
+
+    private Lease ReliedOn()
+    {
+        isReliedOn = true;
+        return this;
+    }
 
     private OperationCanceledException? GetCancellation() => callersToken.IsCancellationRequested ? new(Stopping) : null;
 
@@ -293,8 +315,8 @@ public partial class Lease : IAsyncDisposable, IDisposable
         return Ticket.Parse(Results.TakeText(ticket));
     }
 
-    private Task<bool>? TryEnd(bool complete, bool blocking = false) =>
-        HasEnded ? null : TryEnd(new Ending(complete, blocking, isExclusive ? AmbientTransaction.Find() : null));
+    private Task<bool>? TryEnd(bool complete, bool blocking = false, bool disposes = false) =>
+        HasEnded ? null : TryEnd(new Ending(complete, blocking, isExclusive ? AmbientTransaction.Find() : null, disposes));
 
     /// <summary>Begins to end the lease. Returns null if another call has done so.</summary>
     private Task<bool>? TryEnd(Ending ending)
@@ -373,6 +395,13 @@ public partial class Lease : IAsyncDisposable, IDisposable
 
             left = LeaveGrantAsync(finished);
             var outcome = await Waits.ResultAsync(left, ending.Blocks).ConfigureAwait(false);
+            if (outcome.Status == Status.LeaseLost && IsLossHarmless(ending))
+            {
+                TenureLog.Warn(
+                    "the fenced transactions have committed, but their lease was lost",
+                    new() { ["lock"] = Holdings[0].Name, ["error"] = outcome.Message });
+                return false;
+            }
             if (outcome.Status is not (Status.Ok or Status.Unconfirmed))
                 throw Tally.Add(outcome.ToException());
             return refusal is null ? outcome.Status == Status.Ok : throw refusal;
@@ -387,6 +416,9 @@ public partial class Lease : IAsyncDisposable, IDisposable
             finished.TrySetResult();
         }
     }
+
+    /// <summary>Whether a scope has used the lease only for fenced transactions that have committed.</summary>
+    private bool IsLossHarmless(Ending ending) => ending is { Disposes: true, Ambient: null } && Tally.HasOnlyCommits && !isReliedOn;
 
     /// <summary>Releases the grant, unless a transaction keeps it.</summary>
     private Task<Outcome> LeaveGrantAsync(TaskCompletionSource finished)
@@ -418,5 +450,6 @@ public partial class Lease : IAsyncDisposable, IDisposable
     /// <param name="Completes">Whether a scheduled job has succeeded.</param>
     /// <param name="Blocks">Whether the caller's thread does the waiting.</param>
     /// <param name="Ambient">The caller's transaction.</param>
-    private readonly record struct Ending(bool Completes, bool Blocks, KeptLeases? Ambient);
+    /// <param name="Disposes">Whether this is the end of a <c>using</c> scope.</param>
+    private readonly record struct Ending(bool Completes, bool Blocks, KeptLeases? Ambient, bool Disposes = false);
 }

@@ -81,7 +81,8 @@ internal sealed class Requester(Request request, LockOptions? options)
         return new(late, request);
     }
 
-    private Acquisition FromStore(Outcome outcome) => new(outcome, request, outcome.Status == Status.Ok ? new(outcome.Lease, request) : null);
+    private Acquisition FromStore(Outcome outcome) =>
+        new(outcome, request, outcome.Status == Status.Ok ? new(outcome.Lease, request) : null) { HasTimeLimit = options?.AtMost is not null };
 
     /// <summary>Adds the kept leases to the error of a wait, because they may be its cause.</summary>
     private Outcome Explain(Outcome outcome, KeptLeases transaction)
@@ -105,6 +106,8 @@ internal sealed class Requester(Request request, LockOptions? options)
 /// <param name="Transaction">The transaction in which the request was made.</param>
 internal sealed record Acquisition(Outcome Outcome, Request Request, Grant? Grant = null, KeptLeases? Transaction = null)
 {
+    public bool HasTimeLimit { get; init; }
+
     public bool IsBusy => Outcome.Status == Status.Busy;
 
     public Acquisition OrThrow(CancellationToken cancellationToken)

@@ -16,7 +16,7 @@ from ._arguments import Callback, Duration, Name, callback, decode, encode, seco
 from ._blocks import BlockManager
 from ._cancelling import Canceller
 from ._errors import LeaseLost, Unsupported, lease_lost
-from ._fenced import FencedBlock, Holder, LeaseState, TimeLimit, Transaction
+from ._fenced import FencedBlock, Holder, LeaseState, TimeLimit, Transaction, warn_after_commit
 from ._frames import can_await_while_closing, current_task, iterated_generator
 from ._keeping import Use
 from ._native import Block
@@ -48,6 +48,8 @@ class BaseLease(BlockManager):
 
     # It is set by the first call of `fenced`.
     _fenced: Optional[LeaseState] = None
+    # Whether anything but fenced transactions may depend on the lease, and so must learn of a loss.
+    _is_relied_on = False
     # The exception that was being handled when a helper, such as an `ExitStack`, entered the block.
     _handled_at_entry: Optional[BaseException] = None
 
@@ -73,11 +75,13 @@ class BaseLease(BlockManager):
     @property
     def held(self) -> bool:
         """Whether the lease is valid. This reads the clock, and sends no request."""
-        return self._native.loss() is None and not self._released
+        self._is_relied_on = True
+        return self._is_held
 
     @property
     def should_stop(self) -> bool:
         """Whether the grace period has begun, or the lease has ended."""
+        self._is_relied_on = True
         return self._is_kept or self._native.should_stop() or self._released
 
     @property
@@ -88,6 +92,7 @@ class BaseLease(BlockManager):
 
     def check(self) -> None:
         """Raise `LeaseLost` unless the lease is valid."""
+        self._is_relied_on = True
         if (error := self._error_if_ended()) is not None:
             raise error
 
@@ -97,6 +102,7 @@ class BaseLease(BlockManager):
         Here and in `on_stopping`, the function is called once, and may take no argument, as
         `_thread.interrupt_main` does. An exception from it goes to `threading.excepthook`.
         """
+        self._is_relied_on = True
         call = callback("on_lost", function)
         _call_after(self._native.lost(), lambda loss: call(self._error(loss)), self._native.loss)
 
@@ -105,11 +111,13 @@ class BaseLease(BlockManager):
 
         That is at the start of the grace period, or at a loss without one.
         """
+        self._is_relied_on = True
         call = callback("on_stopping", function)
         _call_after(self._native.stopping(), call, self._native.should_stop)
 
     def wait_stopping(self, timeout: Optional[Duration] = None) -> bool:
         """Wait until `should_stop`, and return it. Use this as the sleep of a loop."""
+        self._is_relied_on = True
         limit = seconds("timeout", timeout)
         if self._can_be_kept:
             return wait_unless(self._native.stopping(), limit, lambda: self._is_kept)
@@ -117,6 +125,7 @@ class BaseLease(BlockManager):
 
     async def wait_stopping_async(self, timeout: Optional[Duration] = None) -> bool:
         """Like `wait_stopping`, for asyncio."""
+        self._is_relied_on = True
         limit = seconds("timeout", timeout)
         if self._can_be_kept:
             return await wait_unless_async(self._native.stopping(), limit, lambda: self._is_kept)
@@ -135,8 +144,10 @@ class BaseLease(BlockManager):
         This is for several transactions under one lease, which stays held. For a single one, use
         `Lock.fenced`, which has the same arguments and outcomes.
 
-        The block around the lease can raise `LeaseLost` after transactions have committed, so read
-        that error's `committed` and `commit_unknown` before you repeat the work.
+        A `with` block around the lease only logs a loss if it has ended normally, all its calls have
+        committed, it has used nothing else of the lease but its name and token, and the lock has no
+        period and no `at_most`. Otherwise it raises `LeaseLost`, as `async with` always does, so
+        read that error's `committed` and `commit_unknown` before you repeat the work.
         """
         holder = self._fence_holder()
         return FencedBlock(holder, Transaction(database, isolation_level, timeout, idle_timeout))
@@ -217,6 +228,10 @@ class BaseLease(BlockManager):
         return self._is_kept or self._native.released
 
     @property
+    def _is_held(self) -> bool:
+        return self._native.loss() is None and not self._released
+
+    @property
     def _can_be_kept(self) -> bool:
         use = self._use
         return self._is_kept or (use is not None and use.can_be_kept())
@@ -230,6 +245,7 @@ class BaseLease(BlockManager):
         # Unlike an assignment, this is atomic.
         state: LeaseState = vars(self).setdefault("_fenced", LeaseState())
         ttl = self._native.ttl
+        state.tally.record_call()
         return Holder(claims, state.queue, ttl, self._error_if_ended, state.tally, time_limit)
 
     def _error_if_ended(self) -> LeaseLost | None:
@@ -245,7 +261,8 @@ class BaseLease(BlockManager):
             self.check()
         try:
             block.fill(self._native)
-            self.check()
+            if (error := self._error_if_ended()) is not None:
+                raise error
             self._open(block, frame, cancels=cancels)
         except BaseException:
             self._begin_release()
@@ -271,8 +288,12 @@ class BaseLease(BlockManager):
         try:
             if self._records_success and (job := cast(JobLease, self))._has_succeeded(kind, error):
                 return job.done()
+            is_harmless = kind is None and self._has_only_fenced()
             self.release()
-            self._report_loss(error)
+            if is_harmless and self._loss is not None:
+                warn_after_commit(self.name, self._loss[1])
+            else:
+                self._report_loss(error)
         except BaseException:
             self._begin_release()  # A signal handler may have raised before the release.
             raise
@@ -314,6 +335,7 @@ class BaseLease(BlockManager):
     @contextlib.contextmanager
     def _explaining_loss(self) -> Iterator[None]:
         """Replace the native module's `LeaseLost`, which has no reason and no figures."""
+        self._is_relied_on = True
         if self._is_kept:  # The native module would still accept the call.
             self.check()
         try:
@@ -323,6 +345,13 @@ class BaseLease(BlockManager):
             if self._fenced is not None:
                 self._fenced.tally.annotate(error)
             raise
+
+    def _has_only_fenced(self) -> bool:
+        """Return whether all that the lease was used for is fenced transactions that committed."""
+        if self._fenced is None or not self._fenced.tally.has_only_commits:
+            return False
+        use = self._use
+        return not self._is_relied_on and use is not None and not use.serves_transaction()
 
     def _report_loss(self, error: BaseException | None) -> None:
         """Raise the loss of a released lease, unless that would hide the block's own `error`."""
@@ -368,7 +397,7 @@ class BaseLease(BlockManager):
     def _leave_to_transactions(self, *, is_success: bool = False) -> bool:
         """End a valid lease without a release if a transaction relies on it, and say so."""
         use = self._use
-        if use is None or not use.can_be_kept() or not self.held:
+        if use is None or not use.can_be_kept() or not self._is_held:
             return False
 
         kept = use.keep(self._native, self._error, is_success=is_success)
@@ -388,7 +417,7 @@ class BaseLease(BlockManager):
         return error
 
     def __repr__(self) -> str:
-        state = "held" if self.held else "ended"
+        state = "held" if self._is_held else "ended"
         tokens = ", ".join(f"{decode(name)!r} token {token}" for name, token in self._native.tokens)
         return f"<tenure.{type(self).__name__} {tokens}, {state}>"
 

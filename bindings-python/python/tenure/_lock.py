@@ -311,6 +311,8 @@ class Lock(BlockManager, Generic[L]):
                 target.on_use()
 
             settings = self._settings
+            if settings.at_most is not None or self._target.schedule is not None:
+                lease._is_relied_on = True
             if settings.on_lost is not None:
                 lease.on_lost(settings.on_lost)
             if settings.on_stopping is not None:

@@ -1,4 +1,4 @@
-// A lease as its fenced calls see it: their queue, which transactions are open, and how many have committed.
+// A lease as its fenced calls see it: their queue, their tally, and whether a further block may begin.
 import { derivedName } from "../wasm/access.js";
 import { LeaseLostError } from "../base/errors.js";
 import type { FenceOffer } from "../generated/types.js";
@@ -9,9 +9,10 @@ import type { Store } from "../base/store.js";
 import { warnEachTime } from "../stores/self-check.js";
 import type { Micros } from "../base/vocabulary.js";
 import type { Caller, CommitState } from "./caller.js";
-import { READER, about } from "./errors.js";
+import { READER, about, messageOf } from "./errors.js";
 import type { LeaseTransactions } from "../lease/hook.js";
 import { FencedQueue } from "./queue.js";
+import { Tally } from "./tally.js";
 import { waitUntil } from "./wait.js";
 
 const DEFAULT_TIMEOUT_IN_TTLS = 2;
@@ -23,12 +24,7 @@ export class Holder implements Caller, LeaseTransactions {
   readonly members: readonly Parts[];
   readonly #lease: HeldLease | LeaseGroup;
   readonly #parts: readonly HeldLease[];
-  /** The lease's errors, each with its message before the figures were added. */
-  readonly #errors = new Map<LeaseLostError, string>();
-  /** The transactions whose blocks have begun, and that have not ended. On several databases, they can be nested. */
-  #open = 0;
-  #committed = 0;
-  #hasUnknownCommit = false;
+  readonly #tally = new Tally();
   #membersByName: Map<string, Parts> | undefined;
   #lastEnded: (() => void) | undefined;
   #closing: Promise<void> | undefined;
@@ -36,9 +32,11 @@ export class Holder implements Caller, LeaseTransactions {
   /** Set once the lease's request has ended, whose error must not change afterwards. */
   #isFinal = false;
 
-  /** Returns the one that all calls of `lease` share. */
-  static of(lease: HeldLease | LeaseGroup): Holder {
-    return (lease.transactions as Holder | undefined) ?? new Holder(lease);
+  /** Counts a call, and returns the holder that all calls of `lease` share. */
+  static forCall(lease: HeldLease | LeaseGroup): Holder {
+    const holder = (lease.transactions as Holder | undefined) ?? new Holder(lease);
+    holder.#tally.called();
+    return holder;
   }
 
   private constructor(lease: HeldLease | LeaseGroup) {
@@ -77,7 +75,7 @@ export class Holder implements Caller, LeaseTransactions {
   }
 
   check(): void {
-    this.#lease.check();
+    this.#lease.throwUnlessHeld();
     if (!this.#closing) return;
 
     this.#closedError ??= new LeaseLostError(this.members[0]!.name, "released");
@@ -95,33 +93,35 @@ export class Holder implements Caller, LeaseTransactions {
   }
 
   blockBegan(): void {
-    this.#open++;
-    this.#updateErrors();
+    this.#tally.began();
   }
 
   transactionEnded(state: CommitState): void {
     if (this.#isFinal) return;
 
-    this.#open--;
-    if (state === "committed") this.#committed++;
-    if (state === "unknown") this.#hasUnknownCommit = true;
-    this.#updateErrors();
-
-    if (this.#open === 0) this.#lastEnded?.();
+    this.#tally.ended(state);
+    if (!this.#tally.hasOpen) this.#lastEnded?.();
   }
 
   describe(error: LeaseLostError): void {
-    if (!this.#errors.has(error)) this.#errors.set(error, error.message);
-    this.#update(error);
+    this.#tally.showIn(error);
+  }
+
+  excuse(error: unknown): boolean {
+    const isLimited = "period" in this.#lease || this.#parts.some(({ hasTimeLimit }) => hasTimeLimit);
+    if (isLimited || !this.#tally.hasOnlyCommits || !this.#tally.isShownBy(error)) return false;
+
+    this.warn(about(this.members[0]!.name, `the fenced transactions have committed, but ${messageOf(error)}`));
+    return true;
   }
 
   async close(failure?: unknown): Promise<void> {
     await (this.#closing ??= this.#awaitOpen());
     this.#isFinal = true;
-    if (this.#open === 0) return;
+    if (!this.#tally.hasOpen) return;
 
     // Only an error of the lease says that a transaction may still commit.
-    if (this.#errors.has(failure as LeaseLostError)) throw failure;
+    if (this.#tally.isShownBy(failure)) throw failure;
     const error = this.endError();
     if (failure !== undefined) error.cause ??= failure;
     throw error;
@@ -130,7 +130,7 @@ export class Holder implements Caller, LeaseTransactions {
   /** Returns why the lease has ended. Call it only if it has, or its time limit has passed. */
   endError(): LeaseLostError {
     try {
-      this.#lease.check();
+      this.#lease.throwUnlessHeld();
     } catch (error) {
       return error as LeaseLostError;
     }
@@ -142,18 +142,8 @@ export class Holder implements Caller, LeaseTransactions {
     return waitUntil(Math.min(...this.#parts.map(({ limitEnd }) => limitEnd)), event);
   }
 
-  #updateErrors(): void {
-    for (const error of this.#errors.keys()) this.#update(error);
-  }
-
-  /** A transaction that is open may still commit, so its outcome counts as unknown. */
-  #update(error: LeaseLostError): void {
-    const commitUnknown = this.#hasUnknownCommit || this.#open > 0;
-    addFigures(error, this.#errors.get(error)!, this.#committed, commitUnknown);
-  }
-
   async #awaitOpen(): Promise<void> {
-    if (this.#open === 0) return;
+    if (!this.#tally.hasOpen) return;
 
     const lastEnded = deferred<void>();
     this.#lastEnded = lastEnded.resolve;
@@ -165,17 +155,4 @@ function toClaim({ name, exclusive, slot, slotToken }: Parts): FenceOffer {
   const token = exclusive?.grantedToken ?? slotToken;
   if (token === undefined) throw new TypeError(about(name, READER));
   return { resource: slot === undefined ? name : derivedName(name, { kind: "slot", number: slot }), token };
-}
-
-function addFigures(error: LeaseLostError, plainMessage: string, committed: number, commitUnknown: boolean): void {
-  const noun = committed === 1 ? "transaction" : "transactions";
-  const doubt = commitUnknown ? ", and the outcome of another is unknown" : "";
-  const message = `${plainMessage}; ${committed} fenced ${noun} committed${doubt}`;
-
-  // Loggers print the stack, which begins with a copy of the message.
-  const stack = error.stack?.replace(error.message, () => message);
-  for (const [key, value] of Object.entries({ committed, commitUnknown, message, stack })) {
-    // Unlike an assignment, this does not throw if the application has frozen the error.
-    Reflect.set(error, key, value);
-  }
 }

@@ -8,7 +8,7 @@ import { Holder } from "./holder.js";
 
 /** @internal */
 export async function fencedOfLease(lease: HeldLease | LeaseGroup, args: unknown[]): Promise<unknown> {
-  const holder = Holder.of(lease);
+  const holder = Holder.forCall(lease);
   const given = toArguments(args);
   const settings = toSettings(given);
 

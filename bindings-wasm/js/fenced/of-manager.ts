@@ -69,7 +69,7 @@ class SoleTransaction {
 
   constructor(lease: HeldLease | LeaseGroup, settings: Settings) {
     this.#lease = lease;
-    this.#holder = Holder.of(lease);
+    this.#holder = Holder.forCall(lease);
     this.#settings = settings;
   }
 

@@ -26,6 +26,7 @@ export class HeldLease implements AsyncDisposable {
   /** @internal */
   declare readonly transactions?: LeaseTransactions;
   readonly #token: Token;
+  #isReliedOn = false;
   readonly #driver: Driver;
   readonly #shared: Shared;
   readonly #released = deferred<boolean>();
@@ -66,7 +67,7 @@ export class HeldLease implements AsyncDisposable {
    * `LeaseLostError` if the lease is not held.
    */
   get token(): Token {
-    this.check();
+    this.throwUnlessHeld();
     return this.#token;
   }
 
@@ -78,6 +79,7 @@ export class HeldLease implements AsyncDisposable {
    * Reading this property checks the clock. Work that does not yield must read it at each step, because no timer runs.
    */
   get signal(): AbortSignal {
+    this.#isReliedOn = true;
     this.#checkClock();
     const { signal } = (this.#controller ??= new AbortController());
     if (this.#state === "held" && !signal.aborted) this.#driver.warnIfDue();
@@ -86,6 +88,12 @@ export class HeldLease implements AsyncDisposable {
 
   /** Throws `LeaseLostError` if the lease is not held right now. Call it before every step that is not fenced. */
   check(): void {
+    this.#isReliedOn = true;
+    this.throwUnlessHeld();
+  }
+
+  /** @internal */
+  throwUnlessHeld(): void {
     this.#checkClock();
     if (this.#state === "held") return;
 
@@ -116,6 +124,7 @@ export class HeldLease implements AsyncDisposable {
 
   /** Returns a promise that rejects with `LeaseLostError` when the lease is lost, and never resolves. */
   lost(): Promise<never> {
+    this.#isReliedOn = true;
     return this.#loss().promise;
   }
 
@@ -125,6 +134,7 @@ export class HeldLease implements AsyncDisposable {
    * In Cloudflare Workers, that ends with the HTTP request, so this first waits up to a second for the retry.
    */
   release(): Promise<boolean> {
+    this.#isReliedOn = true;
     if (this.#state === "held") {
       this.#state = "released";
       this.#limitAlarm?.clear();
@@ -139,6 +149,9 @@ export class HeldLease implements AsyncDisposable {
   /**
    * Waits for an open fenced transaction, and releases the lease. Like `request`, it rejects with `LeaseLostError` if the
    * lease was lost or the release finds it gone, even if `release` was called before. A second disposal never rejects.
+   *
+   * The loss is only a warning if the lease was used for nothing but its name, its token and calls of `fenced` that have
+   * all committed, and has no period and no `atMost`.
    */
   [Symbol.asyncDispose](): Promise<void> {
     return leaveScope(this);
@@ -147,6 +160,11 @@ export class HeldLease implements AsyncDisposable {
   /** @internal */
   get releasing(): boolean {
     return this.#state !== "held";
+  }
+
+  /** Whether its state has been asked for, so that its holder must learn of a loss. @internal */
+  get isReliedOn(): boolean {
+    return this.#isReliedOn;
   }
 
   /** The token, also after a loss. @internal */
@@ -234,7 +252,7 @@ export class HeldLease implements AsyncDisposable {
 
   /** Throws if the lease was lost, but not if it was released. @internal */
   throwIfLost(): void {
-    if (this.#state !== "released") this.check();
+    if (this.#state !== "released") this.throwUnlessHeld();
   }
 
   /** Throws if the store was found not to have the lease. @internal */

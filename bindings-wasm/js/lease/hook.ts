@@ -10,8 +10,10 @@ export interface FencedMethods {
 
 /** What a lease knows of its fenced transactions. It has none until its first call of `fenced`. @internal */
 export interface LeaseTransactions {
-  /** Writes the figures into a new error of the lease, and keeps them up to date. */
+  /** Makes an error of the lease show the figures. */
   describe(error: LeaseLostError): void;
+  /** Logs a loss if every call has committed, and the lease has no period and no time limit. Returns whether it did. */
+  excuse(error: unknown): boolean;
   /**
    * Refuses further blocks, and waits for the open transactions. The figures are final afterwards. If the time limit
    * comes first, it rejects with the lease's error, to which it adds the work's own `failure`.

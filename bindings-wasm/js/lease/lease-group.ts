@@ -29,6 +29,7 @@ export abstract class LeaseGroup implements AsyncDisposable {
   readonly #leases: readonly HeldLease[];
   #signal: AbortSignal | undefined;
   #lost: Promise<never> | undefined;
+  #isReliedOn = false;
 
   /** @internal */
   constructor(members: readonly Parts[]) {
@@ -53,7 +54,13 @@ export abstract class LeaseGroup implements AsyncDisposable {
 
   /** Throws `LeaseLostError` unless everything is held right now. */
   check(): void {
-    for (const lease of this.#leases) lease.check();
+    this.#isReliedOn = true;
+    this.throwUnlessHeld();
+  }
+
+  /** @internal */
+  throwUnlessHeld(): void {
+    for (const lease of this.#leases) lease.throwUnlessHeld();
   }
 
   /** Like `HeldLease.fenced`, with the fence of every name. That of a permit is its slot's. It refuses a reader. */
@@ -76,6 +83,7 @@ export abstract class LeaseGroup implements AsyncDisposable {
 
   /** Releases everything. Resolves to whether the store confirmed it all. */
   async release(): Promise<boolean> {
+    this.#isReliedOn = true;
     return (await Promise.all(this.#leases.map((lease) => lease.release()))).every(Boolean);
   }
 
@@ -87,6 +95,11 @@ export abstract class LeaseGroup implements AsyncDisposable {
   /** @internal */
   get members(): readonly Parts[] {
     return this.#members;
+  }
+
+  /** Whether its state has been asked for, so that its holder must learn of a loss. @internal */
+  get isReliedOn(): boolean {
+    return this.#isReliedOn || this.#signal !== undefined || this.#lost !== undefined;
   }
 
   /** Resolves when each lease is lost, or its release has ended. @internal */
@@ -204,7 +217,7 @@ export class Holding {
 
   /** The fencing token of the lock, or of a permit's slot. Throws a `TypeError` for a reader. */
   get token(): Token {
-    this.#group.check();
+    this.#group.throwUnlessHeld();
     const token = this.#parts.exclusive?.token ?? this.#parts.slotToken;
     if (token === undefined) throw new TypeError("a reader has no token for writes: use readToken");
     return token;
@@ -212,7 +225,7 @@ export class Holding {
 
   /** Set for a reader, and for a permit without `slotsOnly`. */
   get readToken(): ReadToken | undefined {
-    this.#group.check();
+    this.#group.throwUnlessHeld();
     return this.#parts.shared?.token;
   }
 }

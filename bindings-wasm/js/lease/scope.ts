@@ -1,9 +1,10 @@
-// The end of an `await using` scope, which reports a loss as `request` does.
+// The end of an `await using` scope, which reports a loss.
 import type { LeaseTransactions } from "./hook.js";
 
 /** A single lease, or a group. */
 interface Scoped {
   readonly transactions?: LeaseTransactions;
+  readonly isReliedOn: boolean;
   release(): Promise<boolean>;
   throwIfLost(): void;
   throwIfGone(): void;
@@ -17,7 +18,10 @@ export function leaveScope(lease: Scoped): Promise<void> {
   const earlier = endings.get(lease);
   if (earlier) return earlier.catch(() => {});
 
-  const ending = end(lease);
+  const { isReliedOn } = lease;
+  const ending = end(lease).catch((error: unknown) => {
+    if (isReliedOn || !lease.transactions?.excuse(error)) throw error;
+  });
   endings.set(lease, ending);
   return ending;
 }

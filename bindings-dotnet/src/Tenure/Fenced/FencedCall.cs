@@ -94,7 +94,7 @@ internal sealed class FencedCall<TTransaction>(
     private async Task<Answer> AnswerAsync(Stepper stepper, Step step)
     {
         using var interruption = step.IsCancellable
-            ? CancellationTokenSource.CreateLinkedTokenSource(callersToken, lease?.Lost ?? default)
+            ? CancellationTokenSource.CreateLinkedTokenSource(callersToken, lease?.LostToken ?? default)
             : null;
         var token = interruption?.Token ?? default;
 
@@ -166,7 +166,7 @@ internal sealed class FencedCall<TTransaction>(
         // The check follows the entry in the tally, so an error of the lease that lacks this transaction is right.
         lease?.Tally.Open();
         isInTally = lease is not null;
-        if (lease is { IsHeld: false })
+        if (lease is { IsValid: false })
             return new(AnswerKind.Cancelled);
 
         var hasLimit = limit != Timeout.InfiniteTimeSpan && limit < LongestTimer;

@@ -10,7 +10,23 @@ internal sealed class Tally
     // It also guards the fields below it.
     private readonly ConditionalWeakTable<TenureException, object?> errors = [];
     private bool hasAny, hasUnknown;
-    private int open, committed;
+    private int calls, open, committed;
+
+    /// <summary>Whether the lease's own <c>FencedAsync</c> was called, and each call has committed.</summary>
+    public bool HasOnlyCommits
+    {
+        get
+        {
+            lock (errors)
+                return calls > 0 && committed == calls;
+        }
+    }
+
+    public void RecordCall()
+    {
+        lock (errors)
+            calls++;
+    }
 
     /// <summary>A block is about to run. Its transaction is unknown until <see cref="Close"/>.</summary>
     public void Open()

@@ -19,6 +19,7 @@ class Tally:
     """Any thread may use it. Reading takes no lock, which a fork could leave locked."""
 
     def __init__(self) -> None:
+        self._calls = 0
         self._committed = 0
         self._has_unknown = False
         # The commits of the blocks that have begun, and the thread or task of each.
@@ -26,6 +27,15 @@ class Tally:
         self._counting = threading.Lock()
         # The lease's errors, and their messages without the figures.
         self._errors: weakref.WeakKeyDictionary[LeaseLost, str] = weakref.WeakKeyDictionary()
+
+    @property
+    def has_only_commits(self) -> bool:
+        """Whether there were calls, and each has committed."""
+        return 0 < self._calls == self._committed
+
+    def record_call(self) -> None:
+        with self._counting:
+            self._calls += 1
 
     def open(self, commit: Commit) -> None:
         """Record that the calling thread or task is about to run a block."""

@@ -44,6 +44,10 @@ class Use:
     def can_be_kept(self) -> bool:
         return caller.has_django() and not self._wanted.claim.shared
 
+    def serves_transaction(self) -> bool:
+        """Return whether a transaction that is still open relies on the lease."""
+        return self.can_be_kept() and (self.is_kept or bool(self._used_transactions()))
+
     def is_rolled_back(self) -> bool:
         """Return whether the work is in a transaction whose connection has been closed."""
         return caller.is_in_closed_transaction()
