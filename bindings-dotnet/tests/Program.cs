@@ -15,7 +15,7 @@ if (args is [Child.Flag, var role, var url])
     return 0;
 }
 
-var cases = methods.SelectMany(TestCase.Of)
+var cases = methods.SelectMany(TestCase.Of).Concat(FencedTable.Cases())
     .Where(test => args is ["--exact", var exact]
         ? test.Name == exact
         : test.Name.Contains(args.FirstOrDefault() ?? "", StringComparison.OrdinalIgnoreCase))

@@ -11,9 +11,9 @@ use tokio::net::TcpStream;
 use super::sqlx::start;
 
 /// A holder learns of a loss at its next renewal, after a third of this.
-const TTL: Duration = Duration::from_secs(9);
-const LOCK: &str = "account";
-const DEPOSIT: &str = "UPDATE account SET balance = balance + 10";
+pub(super) const TTL: Duration = Duration::from_secs(9);
+pub(super) const LOCK: &str = "account";
+pub(super) const DEPOSIT: &str = "UPDATE account SET balance = balance + 10";
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Caller {
@@ -71,6 +71,11 @@ impl Bank {
 
     pub(super) fn balance(&self) -> u32 {
         self.sql("SELECT balance FROM account").parse().unwrap()
+    }
+
+    /// Returns the address of one of the server's databases, without the proxy.
+    pub(super) fn url_of(&self, database: &str) -> String {
+        format!("postgres://postgres@127.0.0.1:{}/{database}", self.database.port())
     }
 
     /// Connects to the database without the proxy.
@@ -207,12 +212,15 @@ impl Bank {
         Loss::new(lost.committed, lost.commit_unknown, error)
     }
 
-    async fn full_lock(&self) -> tenure::Lock {
-        let store = tenure::connect(url("redis", &[self.lock_link.port()])).await.unwrap();
-        tenure::Lock::builder(store, LOCK).ttl(TTL).build().unwrap()
+    pub(super) async fn full_store(&self) -> tenure::Client {
+        tenure::connect(url("redis", &[self.lock_link.port()])).await.unwrap()
     }
 
-    async fn shared_client(
+    async fn full_lock(&self) -> tenure::Lock {
+        tenure::Lock::builder(self.full_store().await, LOCK).ttl(TTL).build().unwrap()
+    }
+
+    pub(super) async fn shared_client(
         &self,
     ) -> tenure_lite::Client<Tokio, impl tenure_lite::Backend + Clone + use<>> {
         let client = ::redis::Client::open(url("redis", &[self.lock_link.port()])).unwrap();
@@ -230,7 +238,7 @@ impl Bank {
         Locks::redis(Tokio, RedisOptions::new(), connect).configure(|lease| lease.ttl(TTL)).unwrap()
     }
 
-    fn pool(&self) -> PgPool {
+    pub(super) fn pool(&self) -> PgPool {
         PgPool::connect_lazy(&url("postgres", &[self.data_link.port()])).unwrap()
     }
 }
@@ -242,8 +250,11 @@ impl Loss {
 }
 
 async fn connect(port: u16) -> tokio_postgres::Client {
-    let (client, connection) =
-        tokio_postgres::connect(&url("postgres", &[port]), NoTls).await.unwrap();
+    connect_to(&url("postgres", &[port])).await
+}
+
+pub(super) async fn connect_to(url: &str) -> tokio_postgres::Client {
+    let (client, connection) = tokio_postgres::connect(url, NoTls).await.unwrap();
     tokio::spawn(connection);
     client
 }

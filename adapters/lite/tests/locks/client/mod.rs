@@ -16,3 +16,4 @@ mod refusals;
 mod shutdown;
 mod simulation;
 mod sqlx;
+mod table;
