@@ -91,7 +91,7 @@ Test tiers
   long [PART…]            everything, or only: quick, ci, features, protocol, servers, galera,
                           embedded, load, store-mutants, interop, chaos, crowd, elections, failover,
                           network, command, compat, package, install, wheel, forks, examples, lite,
-                          orms, firefox, c, dotnet, go, drivers, dist, portability
+                          orms, firefox, c, ffi, dotnet, go, drivers, dist, portability
   soak                    the long suite at full length, fuzzing and the benchmarks
   setup [PART…]           install what a part of `test`, a current server, `ci`, `long` (the
                           default) or `soak` needs; may run `sudo apt-get install`. `dist` is for

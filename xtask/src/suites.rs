@@ -160,7 +160,7 @@ pub(crate) fn ci(args: &[&str]) -> Result<()> {
 type Steps = fn(&mut Report, Length);
 
 /// The parts of the long suite, in order.
-const LONG: [(&str, Steps); 33] = [
+const LONG: [(&str, Steps); 34] = [
     ("quick", |report, _| report.step("quick: as an ordinary user", ordinary_user::quick_tests)),
     ("ci", |report, length| {
         let options = ci::Options { strict: true, ..ci::Options::default() };
@@ -203,6 +203,7 @@ const LONG: [(&str, Steps); 33] = [
     ("overload", |report, _| wasm::overload_steps(report)),
     ("firefox", |report, _| wasm::firefox_steps(report)),
     ("c", |report, length| c::long_steps(report, length.c_calls)),
+    ("ffi", |report, _| c::fenced::steps(report)),
     ("dotnet", |report, _| {
         dotnet::driver_steps(report);
         dist::nuget::install_step(report);
@@ -248,7 +249,7 @@ fn setup_for(part: &str) -> Option<&str> {
         "protocol" => Some("proof"),
         "compat" => Some("ci"),
         "ci" | "embedded" | "failover" | "network" | "dist" | "portability" | "dotnet" | "go"
-        | "drivers" | "lite" | "orms" | "firefox" | "install" | "galera" => Some(part),
+        | "drivers" | "lite" | "orms" | "firefox" | "install" | "galera" | "ffi" => Some(part),
         _ => Some("long"),
     }
 }

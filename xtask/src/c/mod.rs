@@ -4,6 +4,7 @@ mod behaviour;
 mod client;
 pub(crate) mod cmake;
 mod embedding;
+pub(crate) mod fenced;
 mod find_package;
 pub(crate) mod firmware;
 pub(crate) mod format;

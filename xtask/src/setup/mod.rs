@@ -27,7 +27,8 @@ pub(crate) use self::{
     },
     node::has_node,
     proof_rust::proof_rustc,
-    sdk::{DOTNET, GO, MDBOOK},
+    sdk::{DOTNET, GO, JAVA, MDBOOK},
+    system::JDBC_DRIVER,
     venv::{DIST_TOOLS, Z3},
 };
 use self::{
@@ -161,6 +162,8 @@ fn needs(part: &str) -> Result<Vec<Need>> {
         "go" => {
             all(&["python"], &[System(system::CGO), System(system::GO_DRIVERS), Need::Sdk(GO)])?
         }
+        "java" => vec![Need::Sdk(JAVA)],
+        "ffi" => all(&["c", "java"], &[System(system::POSTGRES_CLIENTS)])?,
         "drivers" => all(&["c", "wasm", "dotnet", "go"], &[])?,
         "linters" => vec![
             Need::Node,
@@ -221,6 +224,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "lite",
                 "orms",
                 "firefox",
+                "ffi",
                 "etcd-3.5",
                 "kvrocks",
                 "postgres-18",

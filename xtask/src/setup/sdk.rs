@@ -1,5 +1,5 @@
-//! The .NET SDK, Go and mdBook, from conda-forge. Debian 12 has no .NET or mdBook, and its Go is
-//! too old.
+//! The .NET SDK, Go, Java and mdBook, from conda-forge. Debian 12 has no .NET or mdBook, and its Go
+//! and Java are too old.
 
 use std::{env, path::PathBuf};
 
@@ -49,6 +49,15 @@ pub(crate) const MDBOOK: Sdk = Sdk {
     packages: &["mdbook=0.5"],
     folder: "bin",
     marker: "bin/mdbook",
+    is_on_path: || false,
+};
+
+pub(crate) const JAVA: Sdk = Sdk {
+    name: "java",
+    installation: "TENURE_JAVA",
+    packages: &["openjdk=25"],
+    folder: "bin",
+    marker: "bin/java",
     is_on_path: || false,
 };
 

@@ -37,6 +37,9 @@ pub(super) const GALERA: &[Package] =
 pub(super) const ETCD: &[Package] =
     &[("etcd-server", Runs("etcd", VERSION)), ("etcd-client", Runs("etcdctl", &["version"]))];
 pub(super) const CURL: &[Package] = &[("curl", Runs("curl", VERSION))];
+pub(crate) const JDBC_DRIVER: &str = "/usr/share/java/postgresql.jar";
+pub(super) const POSTGRES_CLIENTS: &[Package] =
+    &[("libpq-dev", Library("libpq")), ("libpostgresql-jdbc-java", File(JDBC_DRIVER))];
 pub(super) const ZOOKEEPER: &[Package] = &[("zookeeper", File("/usr/share/java/zookeeper.jar"))];
 pub(super) const CURATOR: &[Package] = &[
     ("default-jdk-headless", Runs("javac", &["-version"])),
