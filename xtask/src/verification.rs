@@ -131,12 +131,14 @@ fn every_mutant_was_detected(page: &str) -> Result<()> {
     mutants.iter().filter_map(|mutant| mutant.test.as_deref()).try_for_each(test_exists)
 }
 
-/// Checks that a test of the core or of the Redis client exists. `test` is `module::…::name`.
+/// Checks that a test of the core, the Redis client or the fenced call exists. `test` is
+/// `module::…::name`.
 fn test_exists(test: &str) -> Result<()> {
     let (module, name) = test.split_once("::").context("a test is `file::name`")?;
     let name = name.rsplit("::").next().unwrap_or(name);
     let path = match module {
         "redis_client" => "adapters/dialects/tests/redis_client".to_owned(),
+        "fenced_calls" => "adapters/fenced/tests/fenced_calls.rs".to_owned(),
         _ => format!("core/tests/{module}.rs"),
     };
     let source = read_sources(&root().join(&path)).with_context(|| path.clone())?;

@@ -564,7 +564,6 @@ async fn a_received_token_shares_the_fence_of_its_lease() {
     assert!(matches!(nameless, Err(FencedError::Refused(_))), "{nameless:?}");
 
     assert_eq!(database.number(TOTAL).await, 2);
-    assert!(format!("{:?}", build_fenced(name, token(34))).contains(" timeout: 60s"));
 }
 
 #[tokio::test]
