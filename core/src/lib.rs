@@ -20,10 +20,13 @@ mod refusal;
 mod reservation;
 mod role;
 mod shared_fence;
+mod slow_link;
+mod streak;
 mod time;
 mod time_limit;
 mod token;
 mod waiter;
+mod warning_limit;
 
 pub use access::{Access, AccessPlan, Arrival, Hold, SlotPlan, Turnstile};
 pub use config::{Assurance, ConfigError, LeaseConfig, LeaseConfigBuilder, Waiting, WorstCase};
@@ -53,6 +56,12 @@ pub use refusal::{Refusal, Refusals};
 pub use reservation::{Reserver, Seniority};
 pub use role::Role;
 pub use shared_fence::{ReadNote, ReadToken, SharedFence};
+#[doc(hidden)]
+pub use slow_link::{SlowLink, TimedOut};
+#[doc(hidden)]
+pub use streak::Streak;
 pub use time::{Drift, Instant};
 pub use time_limit::{LimitTooShort, TimeLimit};
 pub use token::{Token, TokenOutOfRange};
+#[doc(hidden)]
+pub use warning_limit::{WarningLimit, WarningVerdict};

@@ -35,6 +35,7 @@ mod reservation;
 mod shared_fence;
 mod short_grants;
 mod sizes;
+mod small_rules;
 mod stored_fences;
 mod time_limit;
 mod traces;

@@ -6,7 +6,7 @@
 use alloc::{collections::BTreeMap, string::String};
 use core::{task::Waker, time::Duration};
 
-use tenure_core::{DenyReason, Failure, Instant, LeaseConfig};
+use tenure_core::{DenyReason, Failure, Instant, LeaseConfig, Streak};
 
 use crate::{alarm::after, error::Error};
 
@@ -22,7 +22,9 @@ pub(super) struct Queue {
     /// When this client began to wait: at the end of its last lease, or else when the first caller
     /// arrived. It is kept when a caller times out.
     waiting_since: Instant,
-    streak: Option<Streak>,
+    streak: Streak,
+    /// The settings of the first caller, if it has had its grant.
+    holder: Option<LeaseConfig>,
     /// The end of the pause that lets other processes acquire the lock (L13).
     pause_end: Instant,
 }
@@ -34,24 +36,16 @@ enum StoreState {
     Fails(Option<String>),
 }
 
-/// Consecutive grants to this queue, with no other holder seen in between.
-struct Streak {
-    /// When the streak's first lease ended. Counting from then means that one long lease causes no
-    /// pause.
-    since: Option<Instant>,
-    /// The settings of the first caller, if it has had its grant.
-    holder: Option<LeaseConfig>,
-}
-
 impl Queue {
-    pub(super) const fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant) -> Self {
         Self {
             callers: BTreeMap::new(),
             first_expires_at: Instant::NEVER,
             store: StoreState::Unknown,
             round_trip: Duration::ZERO,
             waiting_since: now,
-            streak: None,
+            streak: Streak::default(),
+            holder: None,
             pause_end: Instant::ZERO,
         }
     }
@@ -110,16 +104,14 @@ impl Queue {
         self.callers.pop_first();
         self.first_expires_at = Instant::NEVER;
 
-        let Some(streak) = &mut self.streak else { return };
-        let Some(config) = streak.holder.take() else { return };
+        let Some(config) = self.holder.take() else { return };
         self.waiting_since = now;
 
-        let since = *streak.since.get_or_insert(now);
-        if let Some(pause) = config.pause_for_others(now.saturating_since(since)) {
+        if let Some(pause) = self.streak.released(now, &config) {
             self.pause_end = after(now, pause);
             self.waiting_since = self.pause_end;
-            self.streak = None;
         }
+        self.streak.found_own_holder();
     }
 
     /// Makes the first caller lose its place after `remaining`. The second caller needs no wake-up
@@ -130,8 +122,9 @@ impl Queue {
 
     /// Records a grant or a renewal.
     pub(super) fn record_lease(&mut self, now: Instant, config: LeaseConfig) {
-        let since = self.streak.as_ref().and_then(|streak| streak.since);
-        self.streak = Some(Streak { since, holder: Some(config) });
+        if self.holder.replace(config).is_none() {
+            self.streak.granted(now);
+        }
         self.store = StoreState::Replies;
         self.expire_first_after(now, config.ttl());
     }
@@ -144,7 +137,7 @@ impl Queue {
 
     /// Records that another process holds the lock, which ends the streak.
     pub(super) fn found_busy(&mut self, round_trip: Duration) {
-        self.streak = None;
+        self.streak.found_other_holder();
         self.replied(round_trip);
     }
 

@@ -12,7 +12,6 @@ mod lone_waiter;
 mod pause;
 mod probe;
 mod queue;
-mod slow_link;
 mod task;
 mod waiters;
 

@@ -1,57 +1,50 @@
-//! Decides when a process that passes a lock among its own waiters pauses, so that other processes
-//! can acquire it (L13).
+//! Keeps a queue's [`Streak`], and the pause for other processes that it causes (L13).
 
 use std::time::Duration;
 
-use tenure_core::LeaseConfig;
+use tenure_core::{LeaseConfig, Streak};
 use tokio::time::Instant;
 
 #[derive(Default)]
 pub(super) struct Pause {
-    /// Whether the next grant follows a local holder, with no other process in between.
-    pub(super) follows_holder: bool,
-    streak: Option<Streak>,
+    pub(super) streak: Streak,
+    /// The time of the first grant, from which the streak's times count.
+    epoch: Option<Instant>,
+    /// The settings of the latest grant.
+    config: Option<LeaseConfig>,
     /// When the current pause ends.
     pub(super) until: Option<Instant>,
-}
-
-/// Consecutive grants, each of which has followed a local holder.
-#[derive(Clone, Copy)]
-struct Streak {
-    since: Instant,
-    /// The settings of the latest grant.
-    config: LeaseConfig,
 }
 
 impl Pause {
     /// Records a grant with the settings `config`, which continues or ends the streak.
     pub(super) fn granted(&mut self, config: LeaseConfig) {
-        if self.follows_holder {
-            let since = self.streak.map_or_else(Instant::now, |streak| streak.since);
-            self.streak = Some(Streak { since, config });
-        } else {
-            self.streak = None;
-        }
-
-        self.follows_holder = false;
+        self.epoch.get_or_insert_with(Instant::now);
+        self.streak.granted(self.now());
+        self.config = Some(config);
         self.until = None;
     }
 
     pub(super) const fn has_streak(&self) -> bool {
-        self.streak.is_some()
+        self.streak.since.is_some()
     }
 
     /// Returns the length of the pause, if one is due after the holder's release.
     pub(super) fn due(&self) -> Option<Duration> {
-        let streak = self.streak?;
-        streak.config.pause_for_others(streak.since.elapsed())
+        self.streak.pause_due(self.now(), self.config.as_ref()?)
     }
 
     /// Begins the pause, if one is due.
     pub(super) fn released(&mut self) {
-        if let Some(length) = self.due() {
+        if let Some(config) = &self.config
+            && let Some(length) = self.streak.released(self.now(), config)
+        {
             self.until = Some(Instant::now() + length);
-            self.streak = None;
         }
+    }
+
+    fn now(&self) -> tenure_core::Instant {
+        let elapsed = self.epoch.map_or(Duration::ZERO, |epoch| epoch.elapsed());
+        tenure_core::Instant::ZERO.checked_add(elapsed).unwrap_or(tenure_core::Instant::NEVER)
     }
 }

@@ -3,7 +3,6 @@
 //! A caller may wait in a local queue, or on an executor without timers. So each request registers
 //! its wait here, and one task for each runtime sleeps until the first of them is overdue.
 
-mod allowance;
 mod overdue;
 mod waits;
 mod warning;

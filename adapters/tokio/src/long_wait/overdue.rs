@@ -1,22 +1,16 @@
-//! Decides whether an overdue wait is logged: once for a lock's crowd, and within the allowance.
+//! Decides whether an overdue wait is logged: once for a lock's crowd, and within the limit.
 
-use std::{
-    mem,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
 };
 
-use tenure_core::Access;
+use tenure_core::{Access, WarningLimit, WarningVerdict};
 use tenure_store::{Clock as _, SystemClock};
 use tenure_support::locked;
 use tokio::{spawn, time::sleep};
 
-use super::{
-    allowance::{Allowance, Verdict, WINDOW},
-    warning::{self, Wanted},
-};
+use super::warning::{self, Wanted};
 use crate::{
     contention::{Key, Registered, Registry},
     context::LockContext,
@@ -25,7 +19,7 @@ use crate::{
 
 /// The locks that have overdue waiters, each with whether one of those has been counted.
 static CROWDS: Registry<AtomicBool> = Registry::new();
-static ALLOWANCE: PerProcess<Mutex<Allowance>> = PerProcess::new();
+static LIMIT: PerProcess<Mutex<WarningLimit>> = PerProcess::new();
 
 /// One request that waits.
 pub(super) struct Waiter {
@@ -61,17 +55,17 @@ impl Waiter {
             return;
         }
 
-        let verdict = locked(ALLOWANCE.get()).ask(SystemClock::default().now());
+        let verdict = locked(LIMIT.get()).ask(SystemClock::default().now());
         match verdict {
-            Verdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.wanted))),
-            Verdict::FirstLeftOut => drop(spawn(report_left_out())),
-            Verdict::LeftOut => {}
+            WarningVerdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.wanted))),
+            WarningVerdict::FirstLeftOut => drop(spawn(report_left_out())),
+            WarningVerdict::LeftOut => {}
         }
     }
 }
 
 async fn report_left_out() {
-    sleep(WINDOW).await;
-    let count = mem::take(&mut locked(ALLOWANCE.get()).left_out);
+    sleep(WarningLimit::WINDOW).await;
+    let count = locked(LIMIT.get()).take_left_out();
     warning::log_left_out(count);
 }

@@ -39,7 +39,7 @@ pub(super) async fn log(lock: Arc<LockContext>, wanted: Wanted) {
     );
 }
 
-pub(super) fn log_left_out(count: u64) {
+pub(super) fn log_left_out(count: u32) {
     tracing::warn!(target: TARGET, count, "further long waits were not logged");
 }
 

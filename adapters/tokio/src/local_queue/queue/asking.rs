@@ -166,11 +166,11 @@ impl LocalQueue {
             return false;
         }
 
-        if self.slow_link.suits(attempt.lock()) {
+        if self.slow_link.suits(attempt.lock().config.attempt_timeout()) {
             // The store answers again, so the waiter that was overtaken gets its place back.
             attempt.overtakes && attempt.is_contended
         } else {
-            self.slow_link.suits(&next.lock)
+            self.slow_link.suits(next.lock.config.attempt_timeout())
         }
     }
 

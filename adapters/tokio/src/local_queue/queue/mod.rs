@@ -4,7 +4,7 @@ mod asking;
 
 use std::{sync::Arc, task::Context};
 
-use tenure_core::{Token, Wait, Waiting};
+use tenure_core::{SlowLink, TimedOut, Token, Wait, Waiting};
 use tenure_store::StoreError;
 use tokio::time::Instant;
 
@@ -14,7 +14,6 @@ use super::{
     last_tries::LastTries,
     pause::Pause,
     probe::Probe,
-    slow_link::SlowLink,
     waiters::{Used, Waiters},
 };
 use crate::{
@@ -214,7 +213,10 @@ impl LocalQueue {
         for report in reports {
             match report {
                 Report::Replied { took } => self.slow_link.replied(took),
-                Report::TimedOut { after } => self.slow_link.timed_out(attempt.lock(), after),
+                Report::TimedOut { after } => {
+                    let limit = attempt.lock().config.attempt_timeout();
+                    self.slow_link.timed_out(TimedOut { limit, after });
+                }
                 Report::Refused(holder) => self.refused(&mut attempt, holder),
                 Report::Stalled => attempt.is_contended = true,
                 Report::Cause { sent, refusal } => self.last_tries.refused(sent, refusal),
@@ -237,7 +239,7 @@ impl LocalQueue {
             // Another process has held the lock. One node's answer does not show that.
             let is_quorum = self.lock.store.nodes().is_some();
             if !is_quorum {
-                self.pause.follows_holder = false;
+                self.pause.streak.found_other_holder();
             }
         }
 
@@ -334,7 +336,7 @@ impl LocalQueue {
         if self.holder.is_none() {
             self.holder = Some(Holder { checked_at: now });
         }
-        self.pause.follows_holder = true;
+        self.pause.streak.found_own_holder();
         self.last_tries.held_locally();
 
         self.outcomes.held(Contended { holder: Some(token), ..Contended::default() });
