@@ -76,6 +76,8 @@ mod ticket;
 #[cfg(feature = "transaction")]
 mod transaction_lock;
 mod vocabulary;
+#[cfg(feature = "lease")]
+mod waiting;
 
 #[cfg(target_family = "wasm")]
 #[global_allocator]

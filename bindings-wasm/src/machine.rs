@@ -17,6 +17,7 @@ use crate::{
         host,
     },
     vocabulary::Config,
+    waiting,
 };
 
 /// The methods that all state machines share.
@@ -157,9 +158,9 @@ impl RawMachine {
         self.config.grace().to_js()
     }
 
-    /// Returns how long to leave the lock free after passing it on locally for `micros`, if at all.
-    pub fn pause_for_others(&self, micros: f64) -> JsValue {
-        self.config.pause_for_others(Duration::from_micros(micros as u64)).to_js()
+    /// Returns a `PassedOn`, for a release while others of the process wait.
+    pub fn pass_on(&self, now: f64, streak: &JsValue) -> Result<JsValue, JsValue> {
+        waiting::pass_on(streak, instant(now), &self.config)
     }
 
     /// Starts a time limit of `micros` with the lease's grace period. If the caller chose that and

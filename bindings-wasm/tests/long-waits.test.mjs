@@ -136,7 +136,7 @@ test("managers that have each opened the same store are one crowd", () =>
     assert.equal(warnings.length, 1);
   }));
 
-test("a lock that was left out gets its warning in a later minute", () =>
+test("the warnings that were left out are counted a minute later", () =>
   withWarnings(async ({ manager, warnings }) => {
     const names = Array.from({ length: 25 }, (_, number) => `job ${number}`);
     const leases = await manager().acquireAll(names);
@@ -145,9 +145,10 @@ test("a lock that was left out gets its warning in a later minute", () =>
     await leases.release();
     await Promise.all(waits);
 
-    const inMinute = (minute) => warnings.filter(({ at }) => at === TTL + minute * MINUTE).length;
-    assert.deepEqual([0, 1, 2].map(inMinute), [10, 10, 5]);
-    assert.equal(new Set(warnings.map(({ text }) => text.split('"')[1])).size, 25);
+    const count = warnings.pop();
+    assert.deepEqual(count, { text: "15 further long waits were not logged", at: TTL + MINUTE });
+    assert.equal(new Set(warnings.map(({ text }) => text.split('"')[1])).size, 10);
+    assert.ok(warnings.every(({ at }) => at === TTL));
   }));
 
 test("a name stays on one line, without its secret, and the console gets it by default", (t) =>

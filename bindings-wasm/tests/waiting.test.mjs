@@ -252,6 +252,21 @@ scenario("L13: a crowd pauses as long as documented, and needs two requests a gr
   assert.equal(link.requests, 2 * grants.length);
 });
 
+scenario("L13: a crowd does not pause while another process has its turns", 10, async (world) => {
+  const [far, near] = [20, 2].map((roundTrip) => world.process({ roundTrip, wakeUps: "prompt" }));
+  const end = now() + 10_000;
+  const crowd = world.crowd(far, between(3, 10), 10_000, { hold: 50 });
+  while (now() < end) {
+    await sleep(between(300, 500));
+    await world.call(near, { hold: 50 });
+  }
+  await crowd;
+
+  const grants = world.grants.filter(({ from }) => from < end);
+  const gaps = grants.slice(1).map(({ from }, at) => from - grants[at].until);
+  assert.ok(Math.max(...gaps) <= 2 * far.link.roundTrip, `the lock was free for ${Math.max(...gaps)} ms`);
+});
+
 scenario("L13, L16: a pause outlasts its first waiter, and a try asks the store during it", 10, async (world) => {
   const process = world.process(network({ roundTrip: 20 }));
   const holders = times(2, () => world.call(process, { hold: 1_500 }));

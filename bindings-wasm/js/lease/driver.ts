@@ -3,7 +3,7 @@ import { Alarm } from "../runtime/alarm.js";
 import type { Answered } from "../base/answered.js";
 import { UNCOUNTED, clock } from "../runtime/clock.js";
 import { StoreError, isPermanent } from "../base/errors.js";
-import type { DetachStep, LimitStep } from "../generated/types.js";
+import type { DetachStep, LimitStep, PassedOn, Streak } from "../generated/types.js";
 import { type Caller, type CurrentWait, PendingCall } from "../base/pending-call.js";
 import type { AnyEvent, AnyInput, AnyMachine, AnyOutput, AnyReply, AnyRequest, Protocol } from "../wasm/protocol.js";
 import { isInstance } from "../base/realms.js";
@@ -173,9 +173,9 @@ export class Driver implements Caller, Renewer {
     return this.#machine.pollLimit(clock.now());
   }
 
-  /** Returns how long to leave the lock free after local waiters have passed it on for `elapsed`, if at all. */
-  pauseForOthers(elapsed: Micros): Micros | undefined {
-    return this.#stopped ? undefined : this.#machine.pauseForOthers(elapsed);
+  /** Returns the streak and the pause that follow a release while others of the process wait. */
+  passOn(streak: Streak | undefined): PassedOn | undefined {
+    return this.#stopped ? undefined : this.#machine.passOn(clock.now(), streak);
   }
 
   renewSoon(): void {

@@ -3,6 +3,9 @@ import { ChurningMap } from "../base/churning.js";
 import { Alarm } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import { printable } from "../base/errors.js";
+import type { Bindings } from "../generated/glue.js";
+import type { WarningVerdict } from "../generated/types.js";
+import { wasm } from "../wasm/module.js";
 import type { Instant, Micros, Token } from "../base/vocabulary.js";
 import { IN_WORKER } from "../runtime/workers.js";
 
@@ -18,9 +21,10 @@ export interface Wait {
   warn(message: string): void;
 }
 
-/** A process warns of at most this many waits in a `WINDOW`. The others have their turn later, if they last. */
-const MAX_WARNINGS = 10;
+/** The time within which the process's warnings are limited. */
 const WINDOW: Micros = 60_000_000;
+
+let limit: ReturnType<Bindings["new_warning_limit"]> | undefined;
 
 interface Warning {
   readonly name: string;
@@ -29,8 +33,8 @@ interface Warning {
   isCurrent: boolean;
 }
 
-/** The latest warnings, oldest first. */
-const warnings: Warning[] = [];
+/** The warnings of the last `WINDOW` that the limit has allowed. */
+let warnings: Warning[] = [];
 
 /** The crowds of each store. They must not keep it alive, because a runtime may cancel a wait without notice. */
 const crowdsByStore = new WeakMap<object, ChurningMap<string, Crowd>>();
@@ -57,7 +61,7 @@ export function noteHolder(store: object, name: string, token: Token | undefined
 
 /** Counts another warning about the waiters for `name`, who then get none for their long wait. */
 export function noteWarning(store: object, name: string): void {
-  const warning = countWarning(name);
+  const { warning } = countWarning(name);
   crowdsByStore.get(store)?.get(name)?.silence(warning);
 }
 
@@ -128,12 +132,12 @@ class Crowd {
     if (earlier) return this.silence({ ...earlier });
 
     const first = [...this.#waits].reduce((one, other) => (dueOf(other) < dueOf(one) ? other : one));
-    const hasRoomAt = warnings.length < MAX_WARNINGS ? 0 : warnings[0]!.at + WINDOW;
-    const due = Math.max(dueOf(first), hasRoomAt);
-    if (now < due) return this.#sleep(due);
+    if (now < dueOf(first)) return this.#sleep(dueOf(first));
 
-    this.silence(countWarning(this.#name));
-    void this.#warn(first, now - first.since);
+    const { warning, verdict } = countWarning(this.#name);
+    this.silence(warning);
+    if (verdict === "log") void this.#warn(first, now - first.since);
+    else if (verdict === "firstLeftOut") reportLeftOut(first, now + WINDOW);
   }
 
   async #warn(wait: Wait, waited: Micros): Promise<void> {
@@ -144,11 +148,22 @@ class Crowd {
   }
 }
 
-function countWarning(name: string): Warning {
+function countWarning(name: string): { warning: Warning; verdict: WarningVerdict } {
   const warning = { name, at: clock.now(), isCurrent: true };
-  warnings.push(warning);
-  if (warnings.length > MAX_WARNINGS) warnings.shift();
-  return warning;
+  limit ??= wasm().new_warning_limit();
+  const verdict: WarningVerdict = limit.ask(warning.at);
+  if (verdict === "log") warnings = [...warnings.filter(({ at }) => warning.at < at + WINDOW), warning];
+  return { warning, verdict };
+}
+
+/** Reports the number of warnings that were left out, at the time `due`, and to the hook of the first. */
+function reportLeftOut(first: Wait, due: Instant): void {
+  const alarm = new Alarm(() => {
+    if (clock.now() < due) return alarm.set(due);
+    first.warn(`${limit!.take_left_out()} further long waits were not logged`);
+  });
+  alarm.unref();
+  alarm.set(due);
 }
 
 /** The warning of a nested request comes with a renewal, so it is given half a TTL more. */

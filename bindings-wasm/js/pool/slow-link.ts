@@ -1,24 +1,22 @@
+import type { TimedOut } from "../generated/types.js";
 import type { Latency } from "../lease/owner.js";
+import { wasm } from "../wasm/module.js";
 import type { Micros } from "../base/vocabulary.js";
 
 /** Knows which TTLs are too short for the link to the store. A request's timeout grows with its TTL. */
 export class SlowLink {
-  /** The longest TTL with which a request has timed out, and how long that request had. */
-  #timeout: { ttl: Micros; after: Micros } | undefined;
+  #longest: TimedOut | undefined;
 
   get isSlow(): boolean {
-    return this.#timeout !== undefined;
+    return this.#longest !== undefined;
   }
 
   suits(ttl: Micros): boolean {
-    return this.#timeout === undefined || ttl > this.#timeout.ttl;
+    return this.#longest === undefined || ttl > this.#longest.limit;
   }
 
   record(ttl: Micros, { duration, timedOut }: Latency): void {
-    if (timedOut) {
-      if (this.suits(ttl)) this.#timeout = { ttl, after: duration };
-    } else if (this.#timeout && duration < this.#timeout.after) {
-      this.#timeout = undefined;
-    }
+    if (!timedOut && !this.isSlow) return;
+    this.#longest = wasm().slow_link_after(this.#longest, { limit: ttl, after: duration }, timedOut);
   }
 }

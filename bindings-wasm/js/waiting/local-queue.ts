@@ -230,6 +230,10 @@ export class LocalQueue implements PoolUser<Queued> {
   #record(attempt: Attempt<Queued>, outcome: Outcome): void {
     const { settings, plan, isWaiting } = attempt.waiter;
 
+    // The refusal of one node does not show that another process holds the lock.
+    const isRefused = outcome.isBlocked && outcome.error === undefined && !plan.protocol.store.quorum;
+    if (isRefused && attempt.waiter.races) this.#pause.refused();
+
     // While the store keeps readers out, one attempt waits there for all of them.
     const isBlockedReader = outcome.isBlocked && settings.isReader && settings.sharesAttempts;
     if (isBlockedReader) this.#readerWidth = 1;

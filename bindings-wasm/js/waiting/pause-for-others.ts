@@ -1,5 +1,7 @@
 import { clock } from "../runtime/clock.js";
 import type { Driver } from "../lease/driver.js";
+import type { Streak } from "../generated/types.js";
+import { wasm } from "../wasm/module.js";
 import type { Instant } from "../base/vocabulary.js";
 
 /**
@@ -7,9 +9,8 @@ import type { Instant } from "../base/vocabulary.js";
  * signal does not reveal its deadline, so a waiter can time out during the pause.
  */
 export class PauseForOthers {
-  #wasReleased = false;
-  /** The first hand-off since the last pause. */
-  #since: Instant | undefined;
+  /** It is `undefined` until the first hand-off. */
+  #streak: Streak | undefined;
   #end: Instant | undefined;
 
   /** When the current pause ends, if there is one. */
@@ -18,15 +19,21 @@ export class PauseForOthers {
   }
 
   granted(): void {
-    if (this.#wasReleased) this.#since ??= clock.now();
+    this.#streak &&= wasm().streak_granted(this.#streak, clock.now());
+  }
+
+  /** Records that another process has had a turn. */
+  refused(): void {
+    this.#streak &&= wasm().streak_refused(this.#streak);
   }
 
   released(holder: Driver): void {
-    this.#wasReleased = true;
     // The memory store wakes other managers before it confirms a release, and a pause would stall under fake timers.
-    if (this.#since === undefined || holder.store.backend?.memory) return;
-    const now = clock.now();
-    const length = holder.pauseForOthers(now - this.#since);
-    if (length !== undefined) [this.#since, this.#end] = [undefined, now + length];
+    if (holder.store.backend?.memory) return;
+
+    const passedOn = holder.passOn(this.#streak);
+    if (!passedOn) return;
+    this.#streak = passedOn.streak;
+    if (passedOn.pause !== undefined) this.#end = clock.now() + passedOn.pause;
   }
 }

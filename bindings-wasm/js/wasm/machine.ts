@@ -1,6 +1,6 @@
 import { instanceTag } from "../base/instance-tag.js";
 import type { Bindings } from "../generated/glue.js";
-import type { DetachStep, LimitStep } from "../generated/types.js";
+import type { DetachStep, LimitStep, PassedOn, Streak } from "../generated/types.js";
 import { type Instance, instance, retireIfTrapped, wasm } from "./module.js";
 import type { Config, Held, Instant, Micros, Token } from "../base/vocabulary.js";
 
@@ -87,8 +87,8 @@ export abstract class Machine<Input, Output> {
   }
 
   /** @internal */
-  pauseForOthers(elapsed: Micros): Micros | undefined {
-    return this.#raw.pause_for_others(elapsed);
+  passOn(now: Instant, streak: Streak | undefined): PassedOn {
+    return this.#raw.pass_on(now, streak);
   }
 
   /** Counts a time limit from `now`. @internal */

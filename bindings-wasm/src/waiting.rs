@@ -1,0 +1,95 @@
+//! The core's rules for local waiters. JavaScript keeps a streak and a slow link as plain values,
+//! so that a queue has nothing to free.
+
+use tenure_core::{Instant, LeaseConfig, SlowLink, Streak, TimedOut, WarningLimit, WarningVerdict};
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
+
+use crate::{
+    js::{
+        convert::{Converted, FromJs as _, ToJs as _},
+        declare::{js_strings, js_struct},
+    },
+    vocabulary::Micros,
+};
+
+js_struct! {
+    /// Consecutive grants to one process.
+    Streak: FromJs, ToJs { follows_own_holder: bool, since: Option<Instant> }
+}
+
+js_struct! {
+    /// The streak after a release, and how long to leave the lock free, if at all.
+    struct PassedOn: ToJs { streak: Streak, pause: Option<Micros> }
+}
+
+js_struct! {
+    /// A request that has timed out: its waiter's limit, and how long it had.
+    TimedOut: FromJs, ToJs { limit: Micros, after: Micros }
+}
+
+js_strings! {
+    /// What to do with a warning.
+    WarningVerdict { Log, FirstLeftOut, LeftOut }
+}
+
+/// Returns the `Streak` after a grant.
+#[wasm_bindgen]
+pub fn streak_granted(streak: &JsValue, now: &JsValue) -> Result<JsValue, JsValue> {
+    let mut streak = Streak::from_js(streak)?;
+    streak.granted(Instant::from_js(now)?);
+    Ok(streak.to_js())
+}
+
+/// Returns the `Streak` after the store has refused a waiter.
+#[wasm_bindgen]
+pub fn streak_refused(streak: &JsValue) -> Result<JsValue, JsValue> {
+    let mut streak = Streak::from_js(streak)?;
+    streak.found_other_holder();
+    Ok(streak.to_js())
+}
+
+/// Returns a `PassedOn`, for a holder with `config` that releases to a local waiter.
+pub(crate) fn pass_on(streak: &JsValue, now: Instant, config: &LeaseConfig) -> Converted<JsValue> {
+    let mut streak = Option::<Streak>::from_js(streak)?.unwrap_or_default();
+    streak.found_own_holder();
+    let pause = streak.released(now, config);
+    Ok(PassedOn { streak, pause }.to_js())
+}
+
+/// Returns a link's longest `TimedOut`, after `request` has timed out or was answered.
+#[wasm_bindgen]
+pub fn slow_link_after(
+    longest: &JsValue,
+    request: &JsValue,
+    timed_out: bool,
+) -> Result<JsValue, JsValue> {
+    let mut link = SlowLink { longest: Option::from_js(longest)? };
+    let request = TimedOut::from_js(request)?;
+    if timed_out {
+        link.timed_out(request);
+    } else {
+        link.replied(request.after);
+    }
+    Ok(link.longest.to_js())
+}
+
+/// The limit on a process's warnings about long waits.
+#[wasm_bindgen]
+pub(crate) struct RawWarningLimit(WarningLimit);
+
+#[wasm_bindgen]
+impl RawWarningLimit {
+    /// Returns a `WarningVerdict`.
+    pub fn ask(&mut self, now: &JsValue) -> Result<JsValue, JsValue> {
+        Ok(self.0.ask(Instant::from_js(now)?).to_js())
+    }
+
+    pub fn take_left_out(&mut self) -> u32 {
+        self.0.take_left_out()
+    }
+}
+
+#[wasm_bindgen]
+pub fn new_warning_limit() -> RawWarningLimit {
+    RawWarningLimit(WarningLimit::default())
+}
