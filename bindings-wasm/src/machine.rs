@@ -22,7 +22,7 @@ use crate::{
 
 /// The methods that all state machines share.
 pub(crate) trait Driven {
-    fn handle(&mut self, now: Instant, input: &JsValue) -> Converted<()>;
+    fn handle(&mut self, now: Instant, input: &JsValue, reply_first: bool) -> Converted<()>;
     fn poll(&mut self) -> JsValue;
     fn held(&self, now: Instant) -> Option<Held>;
     fn remember(&mut self, token: Token);
@@ -48,8 +48,15 @@ macro_rules! driven {
                 &mut self,
                 now: tenure_core::Instant,
                 input: &wasm_bindgen::JsValue,
+                reply_first: bool,
             ) -> $crate::js::convert::Converted<()> {
-                $crate::js::convert::FromJs::from_js(input).map(|input| self.handle(now, input))
+                let input = $crate::js::convert::FromJs::from_js(input)?;
+                if reply_first {
+                    self.handle_reply_first(now, input);
+                } else {
+                    self.handle(now, input);
+                }
+                Ok(())
             }
 
             fn poll(&mut self) -> wasm_bindgen::JsValue {
@@ -109,8 +116,8 @@ impl RawMachine {
 
 #[wasm_bindgen]
 impl RawMachine {
-    pub fn handle(&mut self, now: f64, input: &JsValue) -> Result<(), JsValue> {
-        self.machine.handle(instant(now), input)
+    pub fn handle(&mut self, now: f64, input: &JsValue, reply_first: bool) -> Result<(), JsValue> {
+        self.machine.handle(instant(now), input, reply_first)
     }
 
     pub fn poll(&mut self) -> JsValue {

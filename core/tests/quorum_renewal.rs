@@ -5,7 +5,7 @@
 
 use crate::common::{
     TTL, ms,
-    quorum::{Machine, accepted, busy},
+    quorum::{Machine, Outputs, Request, accepted, busy},
     refused, span,
 };
 use tenure_core::{Event, Failure, LossReason, NodeReply, NodeRequest, QuorumInput, Wait};
@@ -179,4 +179,48 @@ fn lease_is_lost_if_nodes_lose_it_in_consecutive_rounds() {
         let outputs = machine.reply(at, outputs.requests[1].op, NodeReply::Gone);
         assert_eq!(outputs.events, [Event::Lost { reason: LossReason::Gone }]);
     }
+}
+
+/// Returns a holder, its renewal's requests, and a time after all of their timeouts.
+fn renewing() -> (Machine<3>, Vec<Request>, u64) {
+    let mut machine = Machine::<3>::new();
+    machine.hold(0);
+    let (_, outputs) = machine.run();
+    let late = 7_000;
+    assert!(outputs.requests.iter().all(|request| request.respond_by < ms(late)));
+    (machine, outputs.requests, late)
+}
+
+fn reply_first(machine: &mut Machine<3>, millis: u64, input: QuorumInput) -> Outputs {
+    machine.quorum.handle_reply_first(ms(millis), input);
+    machine.drain()
+}
+
+#[test]
+fn replies_that_are_read_late_count() {
+    let (mut machine, requests, late) = renewing();
+    let failure = QuorumInput::Failed { op: requests[2].op, failure: Failure::NotSent };
+    reply_first(&mut machine, late, failure).assert_empty();
+    for (node, now) in [(0, late + 1), (1, late + 2)] {
+        let reply = QuorumInput::Reply { op: requests[node].op, reply: RENEWED };
+        reply_first(&mut machine, now, reply).assert_empty();
+    }
+    assert!(machine.held(15_999) && !machine.held(16_000));
+}
+
+#[test]
+fn late_reply_of_one_node_does_not_delay_the_retry() {
+    let (mut machine, requests, late) = renewing();
+    let reply = QuorumInput::Reply { op: requests[0].op, reply: RENEWED };
+    reply_first(&mut machine, late, reply).assert_empty();
+    assert_eq!(machine.at(late + 1, QuorumInput::Tick).events, [Event::AtRisk]);
+}
+
+#[test]
+fn late_replies_are_ignored_from_the_grace_period_on() {
+    let (mut machine, requests, _) = renewing();
+    for request in requests {
+        reply_first(&mut machine, 10_000, QuorumInput::Reply { op: request.op, reply: RENEWED });
+    }
+    assert!(machine.held(11_999) && !machine.held(12_000));
 }

@@ -135,7 +135,7 @@ pub(crate) fn configure(config: LeaseConfigBuilder) -> Result<LeaseConfig, Confi
 
 impl Machine for Lease {
     fn handle(&mut self, input: Input) {
-        self.handle(clock::now(), input);
+        self.handle_reply_first(clock::now(), input);
     }
 
     fn poll(&mut self) -> Next {

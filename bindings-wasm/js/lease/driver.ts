@@ -91,9 +91,10 @@ export class Driver implements Caller, Renewer {
   #slowNodes: Set<number | undefined> | undefined;
   #watch: Flight | undefined;
   #finished: AbortController | undefined;
-  /** The time of the machine's last input. It is behind the clock while `#lags` is set. */
+  /** The time of the machine's last input. */
   #now: Instant = 0;
-  #lags = false;
+  /** The time of its last input that was no answer, and so has applied every timeout. */
+  #timedOutUntil: Instant = 0;
   #isRinging = false;
   /** The callers of a detach that waits for a renewal. */
   #detaching: ((step: DetachStep) => void)[] | undefined;
@@ -267,31 +268,18 @@ export class Driver implements Caller, Renewer {
   #accept(input: AnyInput): boolean {
     if (this.#stopped) return false;
     try {
-      const now = clock.now();
-      // The machine ignores a reply after its timeout, so the reply is dated before that. A lease is counted from the
-      // sending of its renewal, and gains no time by this.
-      const isOutcome = input.kind === "reply" || input.kind === "failed";
-      this.#now = Math.min(now, isOutcome ? this.#postponedTimeout(now) - 1 : now);
-      this.#lags = this.#now < now;
-      this.#machine.handle(this.#now, input);
+      this.#now = clock.now();
+      if (input.kind !== "reply" && input.kind !== "failed") this.#timedOutUntil = this.#now;
+      this.#machine.handleReplyFirst(this.#now, input);
     } catch (error) {
       this.#trapped(error);
     }
     return !this.#stopped;
   }
 
-  /** Returns the first timeout that has passed and is postponed, or `Infinity`. */
-  #postponedTimeout(now: Instant): Instant {
-    let first = Infinity;
-    for (const flight of this.#flights) {
-      if (now >= flight.call.respondBy && this.#mayBeLate(flight, now)) first = Math.min(first, flight.call.respondBy);
-    }
-    return first;
-  }
-
   /** Returns whether a flight is a renewal that the lease still needs. Its grace period is never postponed. */
   #mayBeLate({ call, deadline }: Flight, now: Instant): boolean {
-    if (deadline === undefined || call.reason || this.#now >= call.respondBy) return false;
+    if (deadline === undefined || call.reason || this.#timedOutUntil >= call.respondBy) return false;
     return deadline === this.#deadline(now) && now < deadline - this.#machine.grace();
   }
 
@@ -333,7 +321,6 @@ export class Driver implements Caller, Renewer {
   }
 
   #sleep(until: Instant): void {
-    if (this.#lags && this.#postponedTimeout(clock.now()) === Infinity) return this.handle({ kind: "tick" });
     for (const { call } of this.#flights) until = Math.min(until, call.respondBy - (call.reason ? 0 : ABORT_LEAD));
     if (this.#closed && until === Infinity) this.stop();
     else this.#alarm.set(until);

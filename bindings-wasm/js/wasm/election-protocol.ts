@@ -37,8 +37,8 @@ class ElectionMachine extends Machine<AnyInput, AnyOutput> {
     this.#inner = nodes === 1 ? "lease" : "quorum";
   }
 
-  override handle(now: Instant, input: AnyInput): void {
-    super.handle(now, this.#wrap(input) as AnyInput);
+  override handleReplyFirst(now: Instant, input: AnyInput): void {
+    super.handleReplyFirst(now, this.#wrap(input) as AnyInput);
   }
 
   override poll(): AnyOutput {

@@ -25,8 +25,17 @@ export abstract class Machine<Input, Output> {
 
   /** Processes one input. `now` is the caller's clock reading, which must never go backwards. */
   handle(now: Instant, input: Input): void {
+    this.#handle(now, input, false);
+  }
+
+  /** Like `handle`, but a renewal's reply counts after its timeout (L21). @internal */
+  handleReplyFirst(now: Instant, input: Input): void {
+    this.#handle(now, input, true);
+  }
+
+  #handle(now: Instant, input: Input, isReplyFirst: boolean): void {
     try {
-      this.#raw.handle(now, input);
+      this.#raw.handle(now, input, isReplyFirst);
     } catch (error) {
       retireIfTrapped(this.#instance, error);
       throw error;

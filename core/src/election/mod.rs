@@ -126,6 +126,15 @@ impl Election {
         self.announcements.handle(now, input, &self.lease);
     }
 
+    /// Like [`handle`](Self::handle). See [`Lease::handle_reply_first`].
+    #[doc(hidden)]
+    pub fn handle_reply_first(&mut self, now: Instant, input: ElectionInput) {
+        if let ElectionInput::Lease(Input::Reply { op, .. }) = input {
+            self.lease.extend_renewal_timeout(op, Instant::NEVER);
+        }
+        self.handle(now, input);
+    }
+
     /// Returns the next output. See [`Lease::poll`].
     pub fn poll(&mut self) -> ElectionOutput {
         let timer = match self.lease.poll() {

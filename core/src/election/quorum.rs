@@ -141,6 +141,15 @@ impl<const N: usize> QuorumElection<N> {
         self.announcements.handle(now, input, &self.quorum);
     }
 
+    /// Like [`handle`](Self::handle). See [`Quorum::handle_reply_first`].
+    #[doc(hidden)]
+    pub fn handle_reply_first(&mut self, now: Instant, input: QuorumElectionInput) {
+        if let QuorumElectionInput::Quorum(input) = input {
+            self.quorum.postpone_timeouts(now, input);
+        }
+        self.handle(now, input);
+    }
+
     /// Returns the next output. See [`Lease::poll`](crate::Lease::poll).
     pub fn poll(&mut self) -> QuorumElectionOutput {
         let timer = match self.quorum.poll() {

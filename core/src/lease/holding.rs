@@ -279,14 +279,16 @@ impl Lease {
         self.time_before_grace(ttl).minus(self.renewal_delay(ttl)).max(grace_start.since(self.now))
     }
 
-    /// Moves the timeout of `op` to the start of the grace period, if it is the renewal in flight.
-    /// For a session lock the timeout is the loss, which `held` may already have shown.
-    pub(super) fn extend_renewal_timeout(&mut self, op: OpId) {
-        let Phase::Held(holding) = &self.phase else { return };
+    /// Moves the timeout of `op` to `until`, but not into the grace period, if it is the renewal in
+    /// flight. Returns how far that allows. For a session lock the timeout is the loss, which
+    /// `held` may already have shown.
+    pub(crate) fn extend_renewal_timeout(&mut self, op: OpId, until: Instant) -> Option<Instant> {
+        let Phase::Held(holding) = &self.phase else { return None };
         let is_awaited = op.instance == self.instance && self.awaits(op);
-        if is_awaited && !holding.is_session() {
-            self.ttl_request.extend_timeout(holding.grace_start);
-        }
+        let until =
+            (is_awaited && !holding.is_session()).then(|| until.min(holding.grace_start))?;
+        self.ttl_request.extend_timeout(until);
+        Some(until)
     }
 
     pub(super) fn renewal_answered(&mut self, reply: Reply, sent: Instant) {

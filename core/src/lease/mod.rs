@@ -219,7 +219,7 @@ impl Lease {
 
     /// Returns whether `op` is the TTL request in flight.
     pub(crate) const fn awaits(&self, op: OpId) -> bool {
-        matches!(self.ttl_request, RequestState::InFlight { sequence, .. } if sequence == op.sequence)
+        self.ttl_request.is_sent_as(op)
     }
 
     /// Returns whether the application has released `nonce`, and awaits the result.
@@ -258,7 +258,7 @@ impl Lease {
     #[doc(hidden)]
     pub fn handle_reply_first(&mut self, now: Instant, input: Input) {
         if let Input::Reply { op, .. } = input {
-            self.extend_renewal_timeout(op);
+            self.extend_renewal_timeout(op, Instant::NEVER);
         }
         self.handle(now, input);
     }

@@ -84,6 +84,11 @@ impl RequestState {
         }
     }
 
+    /// Returns whether `op` is in flight.
+    pub(crate) const fn is_sent_as(&self, op: OpId) -> bool {
+        matches!(self, Self::InFlight { sequence, .. } if *sequence == op.sequence)
+    }
+
     pub(crate) const fn is_in_flight(&self) -> bool {
         matches!(self, Self::InFlight { .. })
     }

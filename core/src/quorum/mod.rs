@@ -21,6 +21,7 @@ use crate::{
     DenyReason, Event, Failure, Held, Input, Instant, Lease, LeaseConfig, Nonce, OpId, Output,
     RequestKind, Token,
     lease::request::{RequestState, SentRequest},
+    micros::Micros,
 };
 
 /// The client-side state machine for a lock kept on `N` independent stores (nodes), as in RedLock.
@@ -198,6 +199,34 @@ impl<const N: usize> Quorum<N> {
             | QuorumInput::Tick => {}
         }
         self.advance();
+    }
+
+    /// Like [`handle`](Self::handle), but a node's answer to the renewal in flight is applied
+    /// before that renewal's timeouts. See [`Lease::handle_reply_first`].
+    ///
+    /// The timeouts are then due at the next microsecond, so pass in every answer that has arrived
+    /// before the next tick. They move no further, so that silent nodes do not delay a retry.
+    #[doc(hidden)]
+    pub fn handle_reply_first(&mut self, now: Instant, input: QuorumInput) {
+        self.postpone_timeouts(now, input);
+        self.handle(now, input);
+    }
+
+    /// Moves the renewal's timeouts behind `now`, if `input` answers one of its requests.
+    pub(crate) fn postpone_timeouts(&mut self, now: Instant, input: QuorumInput) {
+        let (QuorumInput::Reply { op, .. } | QuorumInput::Failed { op, .. }) = input else {
+            return;
+        };
+        let Some(round) = self.round else { return };
+        let is_awaited = |node: &Node| node.request.is_sent_as(op);
+        if op.instance != self.lease.instance() || !self.nodes.iter().any(is_awaited) {
+            return;
+        }
+
+        let soon = now.timer_after(Micros(1));
+        if let Some(until) = self.lease.extend_renewal_timeout(round.parent, soon) {
+            self.nodes.iter_mut().for_each(|node| node.request.extend_timeout(until));
+        }
     }
 
     /// Returns the next output. See [`Lease::poll`].

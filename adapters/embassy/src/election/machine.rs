@@ -92,7 +92,7 @@ fn poll(election: &mut Election, wants_read: &mut bool) -> Next {
 
 impl<const V: usize> Machine for ElectionMachine<V> {
     fn handle(&mut self, input: Input) {
-        self.election.handle(clock::now(), input.into());
+        self.election.handle_reply_first(clock::now(), input.into());
     }
 
     fn poll(&mut self) -> Next {

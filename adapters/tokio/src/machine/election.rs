@@ -42,7 +42,7 @@ impl Machine for Candidate<Election> {
             Response::Proclaimed => ElectionInput::Proclaimed { op },
             Response::Node(_) => return,
         };
-        self.election.handle(now, input);
+        self.election.handle_reply_first(now, input);
     }
 
     fn poll(&mut self) -> Output {
@@ -86,7 +86,7 @@ impl Machine for Candidate<Election> {
 
 impl<const N: usize> Machine for Candidate<QuorumElection<N>> {
     fn handle(&mut self, now: Instant, input: Input) {
-        self.election.handle(now, QuorumElectionInput::Quorum(quorum_input(input)));
+        self.election.handle_reply_first(now, QuorumElectionInput::Quorum(quorum_input(input)));
     }
 
     fn respond(&mut self, now: Instant, op: OpId, response: Response) {
@@ -95,7 +95,7 @@ impl<const N: usize> Machine for Candidate<QuorumElection<N>> {
             Response::Proclaimed => QuorumElectionInput::Proclaimed { op },
             Response::Store(_) => return,
         };
-        self.election.handle(now, input);
+        self.election.handle_reply_first(now, input);
     }
 
     fn poll(&mut self) -> Output {

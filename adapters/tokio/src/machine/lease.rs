@@ -15,7 +15,7 @@ impl Machine for Lease {
 
     fn respond(&mut self, now: Instant, op: OpId, response: Response) {
         if let Response::Store(Answer { reply, as_of, .. }) = response {
-            Self::handle(self, now, Input::Reply { op, reply, as_of });
+            self.handle_reply_first(now, Input::Reply { op, reply, as_of });
         }
     }
 

@@ -9,12 +9,12 @@ use crate::store_call::{Request, Response};
 
 impl<const N: usize> Machine for Quorum<N> {
     fn handle(&mut self, now: Instant, input: Input) {
-        Self::handle(self, now, quorum_input(input));
+        self.handle_reply_first(now, quorum_input(input));
     }
 
     fn respond(&mut self, now: Instant, op: OpId, response: Response) {
         if let Response::Node(reply) = response {
-            Self::handle(self, now, QuorumInput::Reply { op, reply });
+            self.handle_reply_first(now, QuorumInput::Reply { op, reply });
         }
     }
 
