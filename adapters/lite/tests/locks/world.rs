@@ -69,6 +69,8 @@ pub(crate) struct State {
     pub(crate) random: fastrand::Rng,
     /// The time that the clock has counted, but timers have not.
     paused: u64,
+    /// How long a request takes to the store, and its reply back.
+    pub(crate) transit: u64,
     pub(crate) locks: HashMap<String, Holder>,
     pub(crate) reservations: HashMap<String, Reservation>,
     /// The last token of each counter.
@@ -114,7 +116,8 @@ impl Drop for Open {
 
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
-        let state = State { random: fastrand::Rng::with_seed(seed), ..State::default() };
+        let state =
+            State { random: fastrand::Rng::with_seed(seed), transit: 10, ..State::default() };
         let releases = broadcast::Sender::new(64);
         Self { start: time::Instant::now(), state: Arc::new(state.into()), releases }
     }
@@ -160,7 +163,7 @@ impl World {
         self.state().locks.insert(name.into(), holder);
     }
 
-    /// Carries a request to the store and its reply back, in 10 ms each. Returns `None` if either
+    /// Carries a request to the store and its reply back. Returns `None` if either
     /// is lost. `names` has the lock's name, the name of its token counter, and the nonce.
     pub(crate) async fn request(&self, kind: Kind, names: [&str; 3], ttl: u64) -> Option<Verdict> {
         self.request_as(None, kind, names, ttl).await
@@ -177,7 +180,8 @@ impl World {
         let is_try = kind == Kind::Acquire && waiter.is_none();
         let fault_of_try = self.state().fault_of_tries.filter(|_| is_try);
         let fault = self.take_fault(kind).or(fault_of_try);
-        sleep(if let Some(Fault::DelayRequest(delay)) = fault { delay } else { 10 }).await;
+        let transit = self.state().transit;
+        sleep(if let Some(Fault::DelayRequest(delay)) = fault { delay } else { transit }).await;
         let verdict = match fault {
             Some(Fault::LoseRequest) => return None,
             Some(Fault::Refuse) => Verdict::Refused,
@@ -189,7 +193,7 @@ impl World {
             }
             _ => self.execute(kind, [name, counter, nonce], ttl),
         };
-        sleep(if let Some(Fault::DelayReply(delay)) = fault { delay } else { 10 }).await;
+        sleep(if let Some(Fault::DelayReply(delay)) = fault { delay } else { transit }).await;
         (fault != Some(Fault::LoseReply)).then_some(verdict)
     }
 

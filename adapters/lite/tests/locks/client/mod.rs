@@ -8,6 +8,7 @@ mod blocking_work;
 mod drops;
 mod fairness;
 mod fenced;
+mod loads;
 mod on_any_server;
 mod outcomes;
 mod queue;
