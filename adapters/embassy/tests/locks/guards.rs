@@ -131,3 +131,26 @@ fn a_loss_that_a_renewal_reveals_during_the_release_is_reported() {
         assert!(valve.acquire([2; 16]).await.unwrap().release().await.confirmed);
     });
 }
+
+#[test]
+fn a_renewal_counts_although_its_reply_is_read_after_the_timeout() {
+    let redis = Redis::default();
+    with_locks(&redis, ["valve"], async |[mut valve]| {
+        let guard = valve.acquire([1; 16]).await.unwrap();
+        // The first renewal loads the script.
+        Timer::after_secs(4).await;
+        let first = guard.held().unwrap().basis;
+        redis.hold_back(true);
+        let sent = redis.server().commands.len();
+        while redis.server().commands.len() == sent {
+            Timer::after_millis(1).await;
+        }
+
+        // The reply arrives while another task blocks the executor.
+        redis.hold_back(false);
+        MockDriver::get().advance(Duration::from_secs(3));
+        Timer::after_millis(1).await;
+        assert_ne!(guard.held().unwrap().basis, first);
+        assert_eq!(redis.server().commands.len(), sent + 1);
+    });
+}

@@ -210,6 +210,24 @@ async fn run_checks_the_deadline_before_each_poll() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_renewal_counts_although_its_reply_is_read_after_the_timeout() {
+    let store = TestStore::new();
+    let clock = VirtualClock::new();
+    let guard = store.lock(&clock).acquire().await.unwrap();
+    store.set_latency(Duration::from_millis(20));
+    while !store.requests().contains(&"renew") {
+        sleep(Duration::from_millis(1)).await;
+    }
+
+    // A second renewal would not be answered.
+    store.set_latency(Duration::from_secs(60));
+    clock.suspend(Duration::from_secs(3));
+    sleep(Duration::from_millis(50)).await;
+    let remaining = guard.remaining().unwrap();
+    assert!(clock.elapsed() + remaining > DEADLINE + Duration::from_secs(3), "{remaining:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_suspend_ends_the_lease_and_soon_wakes_waiters() {
     let store = TestStore::new();
     let clock = VirtualClock::new();
