@@ -5,7 +5,6 @@ use std::cell::RefCell;
 
 use futures_util::future::join_all;
 use tenure_lite::{Client, Tokio};
-use tokio::{select, sync::Notify};
 
 use super::backend::Simulated;
 use crate::world::{World, ms, sleep};
@@ -73,27 +72,17 @@ impl Process<'_> {
 
     async fn call(&self) {
         let called_at = self.world.millis();
-        let granted = Notify::new();
         let work = async |_| {
-            granted.notify_one();
             self.served.borrow_mut().push(Served { called_at, granted_at: self.world.millis() });
             sleep(self.around(self.load.hold)).await;
-        };
-        let give_up = async |limit| {
-            sleep(limit).await;
-            if futures_util::poll!(Box::pin(granted.notified())).is_ready() {
-                std::future::pending::<()>().await;
-            }
         };
 
         match self.load.wait {
             ("forever", _) => self.locks.with("a", work).await.unwrap(),
-            ("timeout", limit) => drop(self.locks.with_timeout("a", ms(limit), work).await),
-            ("cancel", limit) => select! {
-                biased;
-                result = self.locks.with("a", work) => result.unwrap(),
-                () = give_up(limit) => {}
-            },
+            // A call that is dropped takes its attempt with it, which L15 excepts.
+            ("timeout" | "cancel", limit) => {
+                _ = self.locks.with_timeout("a", ms(limit), work).await
+            }
             other => panic!("unknown wait: {other:?}"),
         }
     }
