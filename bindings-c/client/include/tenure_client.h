@@ -824,7 +824,10 @@ tenure_client_status tenure_client_fenced_new(const tenure_client_fenced_request
 // Takes the answer to the last action, and writes the next one. The first answer is all zeros. This
 // neither blocks nor does I/O.
 //
-// Any status but TENURE_CLIENT_OK is an outcome too, at which nothing was committed and no transaction
+// TENURE_CLIENT_INVALID_ARGUMENT refuses the answer, and leaves the call and its transaction as they were.
+// A cell that is NULL counts as empty.
+//
+// These statuses are outcomes too, at which nothing was committed and no transaction
 // is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
 // TENURE_CLIENT_CANCELLED, TENURE_CLIENT_LEASE_LOST (before the block, or at its time limit), or
 // TENURE_CLIENT_INVALID_HANDLE for a lease that was released.

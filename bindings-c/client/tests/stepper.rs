@@ -1,7 +1,7 @@
 //! Tests the part of the stepper that the Go and .NET packages do not use.
 #![allow(missing_docs, reason = "a test is its own documentation")]
 
-use std::mem;
+use std::{mem, ptr};
 
 use tenure_client::{tenure_client_status::*, *};
 
@@ -25,12 +25,18 @@ fn call_for(name: &str) -> tenure_client_fenced {
     call
 }
 
-/// Answers with this `kind`, and returns that of the next action.
+/// Answers with this `kind`, and returns that of the next action. A failure has the SQLSTATE NULL,
+/// as libpq gives it for a broken connection.
 fn step(call: tenure_client_fenced, kind: u32) -> u32 {
     // SAFETY: all zeros are valid values of these structs.
     let (mut answer, mut action): (tenure_client_fenced_answer, tenure_client_fenced_action) =
         unsafe { mem::zeroed() };
     answer.kind = kind;
+    let cells = [ptr::null()];
+    if kind == TENURE_CLIENT_FENCED_FAILED {
+        answer.cells = cells.as_ptr();
+        answer.cell_count = 1;
+    }
 
     // SAFETY: the pointers are valid.
     assert_eq!(unsafe { tenure_client_fenced_step(call, &answer, &mut action) }, TENURE_CLIENT_OK);

@@ -55,7 +55,10 @@ pub unsafe extern "C" fn tenure_client_fenced_new(
 /// Takes the answer to the last action, and writes the next one. The first answer is all zeros. This
 /// neither blocks nor does I/O.
 ///
-/// Any status but TENURE_CLIENT_OK is an outcome too, at which nothing was committed and no transaction
+/// TENURE_CLIENT_INVALID_ARGUMENT refuses the answer, and leaves the call and its transaction as they were.
+/// A cell that is NULL counts as empty.
+///
+/// These statuses are outcomes too, at which nothing was committed and no transaction
 /// is open: TENURE_CLIENT_STALE_TOKEN, TENURE_CLIENT_NOT_INITIALISED, TENURE_CLIENT_PERMISSION,
 /// TENURE_CLIENT_CANCELLED, TENURE_CLIENT_LEASE_LOST (before the block, or at its time limit), or
 /// TENURE_CLIENT_INVALID_HANDLE for a lease that was released.
@@ -123,11 +126,10 @@ unsafe fn read_answer(answer: *const tenure_client_fenced_answer) -> Result<Answ
 
     let mut cells = Vec::new();
     for &pointer in pointers {
-        if pointer.is_null() {
-            return Err(Error::argument("a cell is NULL"));
-        }
+        // libpq gives NULL as the SQLSTATE of a broken connection.
         // SAFETY: guaranteed by the caller.
-        cells.push(unsafe { CStr::from_ptr(pointer) }.to_string_lossy().into_owned());
+        let cell = if pointer.is_null() { c"" } else { unsafe { CStr::from_ptr(pointer) } };
+        cells.push(cell.to_string_lossy().into_owned());
     }
 
     match answer.kind {
