@@ -1,6 +1,7 @@
 // `locks.fenced`, and what the longer form reports, where they do not depend on the client.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
 
 import { drizzle } from "drizzle-orm/node-postgres";
 import pg from "pg";
@@ -311,6 +312,19 @@ test("check() calls an open transaction unknown, and counts it once it has commi
   resume();
   await call;
   assert.throws(() => lease.check(), { committed: 1, commitUnknown: false, message: /transaction committed$/ });
+});
+
+test("the error of a request keeps its figures in a clone and on the console", limit, async (t) => {
+  const { locks, store, pool, name } = await setUp(t);
+  const work = async (lease) => {
+    await lease.fenced(pool, () => {});
+    lose(store, name);
+    lease.check();
+  };
+  const error = await locks.request(name, work).catch((error) => error);
+
+  assert.match(structuredClone(error).message, /1 fenced transaction committed$/);
+  assert.match(inspect(error), /committed: 1,/);
 });
 
 const UNDER_A_LEASE = {

@@ -29,8 +29,6 @@ export class Holder implements Caller, LeaseTransactions {
   #lastEnded: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #closedError: LeaseLostError | undefined;
-  /** Set once the lease's request has ended, whose error must not change afterwards. */
-  #isFinal = false;
 
   /** Counts a call, and returns the holder that all calls of `lease` share. */
   static forCall(lease: HeldLease | LeaseGroup): Holder {
@@ -97,8 +95,6 @@ export class Holder implements Caller, LeaseTransactions {
   }
 
   transactionEnded(state: CommitState): void {
-    if (this.#isFinal) return;
-
     this.#tally.ended(state);
     if (!this.#tally.hasOpen) this.#lastEnded?.();
   }
@@ -117,7 +113,8 @@ export class Holder implements Caller, LeaseTransactions {
 
   async close(failure?: unknown): Promise<void> {
     await (this.#closing ??= this.#awaitOpen());
-    this.#isFinal = true;
+    // The lease's request has ended, and its error must not change afterwards.
+    this.#tally.finish();
     if (!this.#tally.hasOpen) return;
 
     // Only an error of the lease says that a transaction may still commit.

@@ -10,6 +10,8 @@ export class Tally {
   #committed = 0;
   #hasUnknownCommit = false;
   readonly #errors = new WeakSet<object>();
+  /** The errors that follow the figures, until those are final. */
+  #following: LeaseLostError[] | undefined = [];
 
   get hasOpen(): boolean {
     return this.#open > 0;
@@ -29,6 +31,8 @@ export class Tally {
   }
 
   ended(state: CommitState): void {
+    if (!this.#following) return;
+
     this.#open--;
     if (state === "committed") this.#committed++;
     if (state === "unknown") this.#hasUnknownCommit = true;
@@ -49,6 +53,14 @@ export class Tally {
     follow(error, "message", () => message + this.#clause);
     // Loggers print the stack, which begins with a copy of the message.
     follow(error, "stack", () => stack?.replace(message, () => message + this.#clause));
+    if (this.#following) this.#following.push(error);
+    else fix(error);
+  }
+
+  /** Says that the figures will not change any more. */
+  finish(): void {
+    this.#following?.forEach(fix);
+    this.#following = undefined;
   }
 
   /** A transaction that is open may still commit. */
@@ -67,4 +79,11 @@ export class Tally {
 function follow(error: LeaseLostError, key: keyof LeaseLostError, get: () => unknown): void {
   const set = (value: unknown) => void Reflect.defineProperty(error, key, { value, writable: true });
   Reflect.defineProperty(error, key, { get, set, configurable: true });
+}
+
+/** Replaces the getters by their values, which `structuredClone` and the console would not show. */
+function fix(error: LeaseLostError): void {
+  for (const key of ["committed", "commitUnknown", "message", "stack"] as const) {
+    Reflect.defineProperty(error, key, { value: error[key], writable: true });
+  }
 }
