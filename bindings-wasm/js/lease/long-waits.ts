@@ -33,7 +33,7 @@ interface Warning {
   isCurrent: boolean;
 }
 
-/** The warnings of the last `WINDOW` that the limit has allowed. */
+/** The warnings that were given in the last `WINDOW`. */
 let warnings: Warning[] = [];
 
 /** The crowds of each store. They must not keep it alive, because a runtime may cancel a wait without notice. */
@@ -59,9 +59,10 @@ export function noteHolder(store: object, name: string, token: Token | undefined
   if (crowd) crowd.holder = token;
 }
 
-/** Counts another warning about the waiters for `name`, who then get none for their long wait. */
+/** Notes another warning about the waiters for `name`, who then get none for their long wait. */
 export function noteWarning(store: object, name: string): void {
-  const { warning } = countWarning(name);
+  const warning = { name, at: clock.now(), isCurrent: true };
+  remember(warning);
   crowdsByStore.get(store)?.get(name)?.silence(warning);
 }
 
@@ -134,10 +135,16 @@ class Crowd {
     const first = [...this.#waits].reduce((one, other) => (dueOf(other) < dueOf(one) ? other : one));
     if (now < dueOf(first)) return this.#sleep(dueOf(first));
 
-    const { warning, verdict } = countWarning(this.#name);
+    const warning = { name: this.#name, at: now, isCurrent: true };
     this.silence(warning);
-    if (verdict === "log") void this.#warn(first, now - first.since);
-    else if (verdict === "firstLeftOut") reportLeftOut(first, now + WINDOW);
+
+    limit ??= wasm().new_warning_limit();
+    const verdict: WarningVerdict = limit.ask(now);
+    if (verdict === "firstLeftOut") reportLeftOut(first, now + WINDOW);
+    if (verdict !== "log") return;
+
+    remember(warning);
+    void this.#warn(first, now - first.since);
   }
 
   async #warn(wait: Wait, waited: Micros): Promise<void> {
@@ -148,12 +155,8 @@ class Crowd {
   }
 }
 
-function countWarning(name: string): { warning: Warning; verdict: WarningVerdict } {
-  const warning = { name, at: clock.now(), isCurrent: true };
-  limit ??= wasm().new_warning_limit();
-  const verdict: WarningVerdict = limit.ask(warning.at);
-  if (verdict === "log") warnings = [...warnings.filter(({ at }) => warning.at < at + WINDOW), warning];
-  return { warning, verdict };
+function remember(warning: Warning): void {
+  warnings = [...warnings.filter(({ at }) => warning.at < at + WINDOW), warning];
 }
 
 /** Reports the number of warnings that were left out, at the time `due`, and to the hook of the first. */
