@@ -108,10 +108,9 @@ scenario("L15: overload costs only the excess", 16, async (world) => {
   const [shortest, spread, patient] = [between(5, 10) * roundTrip, oneOf(1, 1, 2), oneOf(0, 0, 0.05)];
   const [start, duration, control] = [now(), 80 * roundTrip, new World()];
   const options = () => ({ hold, timeout: chance(patient) ? undefined : between(shortest, spread * shortest) });
-  await Promise.all([
-    times(processes, () => world.arrivals(world.process(link), duration / gap, gap, options)),
-    times(processes, () => control.crowd(control.process(link), 4, duration, { hold })),
-  ]);
+  const arrive = (where, how) => times(processes, () => where.arrivals(where.process(link), duration / gap, gap, how));
+  // In the control, the same callers arrive, and nobody gives up while grants are counted.
+  await Promise.all([arrive(world, options), arrive(control, () => ({ hold, timeout: duration }))]);
   const [served, possible] = [world, control].map((it) => it.served.filter(({ until }) => until < start + duration));
   assert.ok(served.length >= 0.8 * possible.length, `${served.length} of ${possible.length} were served`);
   checkHealthy(world);
