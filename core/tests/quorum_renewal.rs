@@ -181,7 +181,7 @@ fn lease_is_lost_if_nodes_lose_it_in_consecutive_rounds() {
     }
 }
 
-/// Returns a holder, its renewal's requests, and a time after all of their timeouts.
+/// Returns a holder, its renewal's requests, and a time after all of their timeouts (L21).
 fn renewing() -> (Machine<3>, Vec<Request>, u64) {
     let mut machine = Machine::<3>::new();
     machine.hold(0);
