@@ -61,7 +61,7 @@ def check_stale(db: psycopg.Connection, example: list[str]) -> None:
     with tenure.fenced(LOCK, 2**62, db):
         before = balance(db)
 
-    run = subprocess.run([*example, "1"], capture_output=True, text=True, timeout=TIMEOUT)
+    run = subprocess.run([*example, "1"], check=False, capture_output=True, text=True, timeout=TIMEOUT)
     assert run.returncode == 1, run
     assert run.stdout.startswith("not committed"), run
     assert str(2**62) in run.stdout, run
