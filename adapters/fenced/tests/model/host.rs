@@ -296,7 +296,7 @@ impl<'w, 'a> Host<'w, 'a> {
         self.world.now = self.world.now.checked_add(time).expect("a call takes only seconds");
     }
 
-    const fn elapsed(&self) -> Duration {
+    fn elapsed(&self) -> Duration {
         self.world.now.saturating_since(self.started_at)
     }
 }
