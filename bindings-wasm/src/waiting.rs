@@ -32,25 +32,20 @@ js_strings! {
     WarningVerdict { Log, FirstLeftOut, LeftOut }
 }
 
-/// Returns the `Streak` after a grant.
+/// Returns the `Streak` after a grant at this time, or without one after a refusal by the store.
 #[wasm_bindgen]
-pub fn streak_granted(streak: &JsValue, now: &JsValue) -> Result<JsValue, JsValue> {
+pub fn streak_after(streak: &JsValue, granted_at: &JsValue) -> Result<JsValue, JsValue> {
     let mut streak = Streak::from_js(streak)?;
-    streak.granted(Instant::from_js(now)?);
-    Ok(streak.to_js())
-}
-
-/// Returns the `Streak` after the store has refused a waiter.
-#[wasm_bindgen]
-pub fn streak_refused(streak: &JsValue) -> Result<JsValue, JsValue> {
-    let mut streak = Streak::from_js(streak)?;
-    streak.found_other_holder();
+    match Option::from_js(granted_at)? {
+        Some(now) => streak.granted(now),
+        None => streak.found_other_holder(),
+    }
     Ok(streak.to_js())
 }
 
 /// Returns a `PassedOn`, for a holder with `config` that releases to a local waiter.
 pub(crate) fn pass_on(streak: &JsValue, now: Instant, config: &LeaseConfig) -> Converted<JsValue> {
-    let mut streak = Option::<Streak>::from_js(streak)?.unwrap_or_default();
+    let mut streak = Streak::from_js(streak)?;
     streak.found_own_holder();
     let pause = streak.released(now, config);
     Ok(PassedOn { streak, pause }.to_js())
@@ -80,8 +75,8 @@ pub(crate) struct RawWarningLimit(WarningLimit);
 #[wasm_bindgen]
 impl RawWarningLimit {
     /// Returns a `WarningVerdict`.
-    pub fn ask(&mut self, now: &JsValue) -> Result<JsValue, JsValue> {
-        Ok(self.0.ask(Instant::from_js(now)?).to_js())
+    pub fn ask(&mut self, now: f64) -> JsValue {
+        self.0.ask(Instant::from_micros(now as u64)).to_js()
     }
 
     pub fn take_left_out(&mut self) -> u32 {

@@ -175,7 +175,7 @@ export class Driver implements Caller, Renewer {
   }
 
   /** Returns the streak and the pause that follow a release while others of the process wait. */
-  passOn(streak: Streak | undefined): PassedOn | undefined {
+  passOn(streak: Streak): PassedOn | undefined {
     return this.#stopped ? undefined : this.#machine.passOn(clock.now(), streak);
   }
 

@@ -19,19 +19,19 @@ export class PauseForOthers {
   }
 
   granted(): void {
-    this.#streak &&= wasm().streak_granted(this.#streak, clock.now());
+    this.#streak &&= wasm().streak_after(this.#streak, clock.now());
   }
 
   /** Records that another process has had a turn. */
   refused(): void {
-    this.#streak &&= wasm().streak_refused(this.#streak);
+    this.#streak &&= wasm().streak_after(this.#streak, undefined);
   }
 
   released(holder: Driver): void {
     // The memory store wakes other managers before it confirms a release, and a pause would stall under fake timers.
     if (holder.store.backend?.memory) return;
 
-    const passedOn = holder.passOn(this.#streak);
+    const passedOn = holder.passOn(this.#streak ?? { followsOwnHolder: false });
     if (!passedOn) return;
     this.#streak = passedOn.streak;
     if (passedOn.pause !== undefined) this.#end = clock.now() + passedOn.pause;

@@ -96,7 +96,7 @@ export abstract class Machine<Input, Output> {
   }
 
   /** @internal */
-  passOn(now: Instant, streak: Streak | undefined): PassedOn {
+  passOn(now: Instant, streak: Streak): PassedOn {
     return this.#raw.pass_on(now, streak);
   }
 
