@@ -172,14 +172,14 @@ def test_an_asynchronous_block_that_outlasts_its_limit_without_yielding_is_rolle
         with pytest.raises(tenure.LeaseLost, match="time limit"):
             async with client.fenced(lock) as db:
                 await client.increment(db, name)
-                time.sleep(1 + SHORT)  # noqa: ASYNC251 - the event loop must not run
+                time.sleep(1 + SHORT)  # The event loop must not run.
         assert postgres.total(name) == 0
 
     client.run(run)
 
 
 @pytest.mark.parametrize(
-    "options", [{"on_lost": lambda: None}, {"once_per": 3600}, {"at_least": 1}], ids=lambda options: min(options)
+    "options", [{"on_lost": lambda: None}, {"once_per": 3600}, {"at_least": 1}], ids=min
 )
 def test_a_finished_block_keeps_the_error_of_a_lock_that_does_more(options, postgres, memory, name):
     client = Psycopg(postgres)

@@ -144,10 +144,10 @@ class BaseLease(BlockManager):
         This is for several transactions under one lease, which stays held. For a single one, use
         `Lock.fenced`, which has the same arguments and outcomes.
 
-        A `with` block around the lease only logs a loss if it has ended normally, all its calls have
-        committed, it has used nothing else of the lease but its name and token, and the lock has no
-        period and no `at_most`. Otherwise it raises `LeaseLost`, as `async with` always does, so
-        read that error's `committed` and `commit_unknown` before you repeat the work.
+        A `with` block around the lease only logs a loss if it has ended normally, all its calls
+        have committed, it has used nothing else of the lease but its name and token, and the lock
+        has no period and no `at_most`. Otherwise it raises `LeaseLost`, as `async with` always
+        does, so read that error's `committed` and `commit_unknown` before you repeat the work.
         """
         holder = self._fence_holder()
         return FencedBlock(holder, Transaction(database, isolation_level, timeout, idle_timeout))
