@@ -82,7 +82,7 @@ impl<'a> Request<'a> {
     }
 
     pub(crate) fn effective_timeout(&self) -> Duration {
-        self.timeout.unwrap_or(match self.holder {
+        self.timeout.unwrap_or_else(|| match self.holder {
             Holder::Lease { ttl, .. } => ttl.saturating_mul(DEFAULT_TIMEOUT_IN_TTLS),
             Holder::Remote => DEFAULT_TIMEOUT_WITHOUT_LEASE,
         })

@@ -2,6 +2,7 @@
 //!
 //! A call waits for its turn in a `FencedQueue`, and then runs a *block*: the application's code in
 //! the fenced transaction.
+#![expect(clippy::unwrap_used, reason = "helpers fail their test")]
 
 use std::{cell::RefCell, collections::VecDeque, time::Duration};
 

@@ -138,11 +138,15 @@ impl Database {
             Server::Mysql => &query.values[3],
             Server::Sqlite => &query.values[1],
         };
-        let highest = self.fence.max(offered.parse().expect("a token is a number"));
+        let highest = self.fence.max(token_of(offered));
         self.transaction().fence = Some(highest);
 
         let id = self.transaction().id.to_string();
         let row = [&highest.to_string(), &id, &id, "false", "0", "held"].map(String::from);
         Ok(if self.server == Server::Postgres { row.into() } else { row[..1].into() })
     }
+}
+
+fn token_of(text: &str) -> u64 {
+    text.parse().expect("a token is a number")
 }
