@@ -79,6 +79,14 @@ impl RawWarningLimit {
         self.0.ask(Instant::from_micros(now as u64)).to_js()
     }
 
+    /// Counts a warning that is given in any case, and so is never left out.
+    pub fn note(&mut self, now: f64) {
+        let mut limit = self.0;
+        if limit.ask(Instant::from_micros(now as u64)) == WarningVerdict::Log {
+            self.0 = limit;
+        }
+    }
+
     pub fn take_left_out(&mut self) -> u32 {
         self.0.take_left_out()
     }

@@ -59,9 +59,11 @@ export function noteHolder(store: object, name: string, token: Token | undefined
   if (crowd) crowd.holder = token;
 }
 
-/** Notes another warning about the waiters for `name`, who then get none for their long wait. */
+/** Counts another warning about the waiters for `name`, who then get none for their long wait. */
 export function noteWarning(store: object, name: string): void {
   const warning = { name, at: clock.now(), isCurrent: true };
+  limit ??= wasm().new_warning_limit();
+  limit.note(warning.at);
   remember(warning);
   crowdsByStore.get(store)?.get(name)?.silence(warning);
 }
