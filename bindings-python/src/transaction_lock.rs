@@ -42,9 +42,11 @@ impl TransactionLock {
         };
         let request = Request {
             key,
+            is_shared: false,
             timeout: timeout.map(duration),
             is_cancellable,
             evidence: Evidence::Setting,
+            warn_after: None,
         };
         Ok(Self { request, label })
     }
@@ -61,7 +63,7 @@ impl TransactionLock {
 
     /// Returns a statement whose cell is `HELD` if the session already holds the lock.
     fn is_held_statement(&self) -> String {
-        IsHeld(self.request.key).to_string()
+        self.request.is_held().to_string()
     }
 
     /// Returns the statements of the first round. `has_status` is whether the client tells if a
@@ -84,7 +86,7 @@ impl TransactionLock {
         let label = &self.label;
         let reply = Reply { cell, is_first, is_in_transaction, elapsed: duration(elapsed) };
         match self.request.next(reply) {
-            Step::Send(round) => Ok(texts(round)),
+            Step::Send(round) | Step::Warn(round) => Ok(texts(round)),
             Step::Held => Ok(Vec::new()),
             Step::Busy => Err(Error::new(ErrorKind::Busy, format!("{label}: {BUSY}")).into()),
             Step::Refuse(refusal @ (Refusal::Standby | Refusal::Yugabyte)) => {

@@ -83,7 +83,14 @@ fn to_request(request: &TransactionLockRequest) -> Result<Request, InvalidKey> {
         }
     };
     let evidence = if request.has_status { Evidence::Status } else { Evidence::Setting };
-    Ok(Request { key, timeout: request.timeout, is_cancellable: request.is_cancellable, evidence })
+    Ok(Request {
+        key,
+        is_shared: false,
+        timeout: request.timeout,
+        is_cancellable: request.is_cancellable,
+        evidence,
+        warn_after: None,
+    })
 }
 
 fn next(request: &Request, reply: Option<&TransactionLockReply>) -> Step {
@@ -98,7 +105,7 @@ fn next(request: &Request, reply: Option<&TransactionLockReply>) -> Step {
 
 fn to_js_step(step: Step) -> TransactionLockStep {
     match step {
-        Step::Send(round) => {
+        Step::Send(round) | Step::Warn(round) => {
             let statements = round.statements().map(|statement| statement.to_string()).collect();
             TransactionLockStep::Send { statements }
         }

@@ -3,14 +3,16 @@
 use core::time::Duration;
 
 use tenure_dialects::postgres::transaction_lock::{
-    Evidence, InvalidKey, Key, Refusal, Reply, Request, Step,
+    Evidence, InvalidKey, Key, LONG_WAIT, Refusal, Reply, Request, Step,
 };
 
 const REQUEST: Request = Request {
     key: Key::Number(7),
+    is_shared: false,
     timeout: None,
     is_cancellable: false,
     evidence: Evidence::Setting,
+    warn_after: None,
 };
 
 const BUSY: Reply<'_> = Reply {
@@ -26,7 +28,7 @@ fn assert_waits(request: Request, elapsed: Duration, limit: &str) {
     let step = request.next(Reply { elapsed, ..BUSY });
     let texts: Vec<_> = match step {
         Step::Send(round) => round.statements().map(|text| text.to_string()).collect(),
-        Step::Held | Step::Busy | Step::Refuse(_) => Vec::new(),
+        Step::Warn(_) | Step::Held | Step::Busy | Step::Refuse(_) => Vec::new(),
     };
     let expected = format!("'tenure.xact_wait', CAST({limit}");
     assert!(texts.iter().any(|text| text.contains(&expected)), "{step:?}");
@@ -130,4 +132,39 @@ fn the_longest_slice_is_three_seconds_more_than_the_deadlock_timeout() {
     let limit = "least(30000, CAST(1000 * extract(epoch FROM CAST(current_setting(\
                  'deadlock_timeout') AS interval)) AS bigint) + 3000)";
     assert_waits(Request { is_cancellable: true, ..REQUEST }, Duration::from_secs(60), limit);
+}
+
+#[test]
+fn an_unsliced_wait_is_interrupted_once_for_the_warning() {
+    let mut request = Request { warn_after: Some(LONG_WAIT), ..REQUEST };
+    assert_waits(request, Duration::from_secs(1), "29050 ");
+
+    let overdue = Reply { elapsed: LONG_WAIT, ..BUSY };
+    assert!(matches!(request.next(overdue), Step::Warn(_)));
+    assert_eq!(request.after_warning(LONG_WAIT), REQUEST.next(overdue));
+    assert_waits(request, LONG_WAIT, "0 ");
+}
+
+#[test]
+fn a_call_that_ends_in_time_gives_no_warning() {
+    let request = Request { warn_after: Some(LONG_WAIT), timeout: Some(LONG_WAIT), ..REQUEST };
+    assert_waits(request, Duration::ZERO, "30000 ");
+
+    let overdue = Reply { elapsed: LONG_WAIT, ..BUSY };
+    assert_eq!(request.next(overdue), Step::Busy);
+    let unlimited = Request { timeout: None, ..request };
+    assert_eq!(unlimited.next(Reply { cell: "held,on", ..overdue }), Step::Held);
+}
+
+#[test]
+fn the_search_for_the_holder_counts_towards_the_timeout() {
+    let timeout = Duration::from_secs(31);
+    let mut request = Request { warn_after: Some(LONG_WAIT), timeout: Some(timeout), ..REQUEST };
+    assert_eq!(request.after_warning(timeout), Step::Busy);
+}
+
+#[test]
+fn a_key_without_a_name_has_a_prefix_in_events() {
+    assert_eq!(Key::Number(-7).to_string(), "number:-7");
+    assert_eq!(Key::Pair(1, 2).to_string(), "pair:1,2");
 }

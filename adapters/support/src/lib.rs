@@ -16,6 +16,9 @@ pub mod fenced;
 mod fork;
 #[cfg(feature = "http")]
 pub mod http;
+#[cfg(feature = "events")]
+#[doc(hidden)]
+pub mod long_waits;
 mod mutex;
 #[doc(hidden)]
 pub mod per_process;
@@ -41,6 +44,9 @@ pub mod tcp;
 pub mod timeouts;
 #[cfg(feature = "tls")]
 pub mod tls;
+#[cfg(feature = "events")]
+#[doc(hidden)]
+pub mod transaction_log;
 mod waiters;
 
 pub use attempts::{Attempt, Attempts};

@@ -5,6 +5,9 @@
 //! first statement of a wait changes a setting that the second restores. An error of the server
 //! ends the request, and goes to the caller as it is, so that a deadlock looks like any other.
 //!
+//! A wait that has lasted [`LONG_WAIT`] gives one [`Step::Warn`]. The connection can ask who holds
+//! the lock only between two waits, so the first wait ends at that time.
+//!
 //! No statement has a parameter, so any function that runs a query will do. Only integers that are
 //! formatted here enter the text.
 
@@ -12,6 +15,13 @@ use core::{fmt, time::Duration};
 
 use super::ON_PRIMARY;
 use crate::sql::{self, NAME_MAX};
+
+/// How long a call waits before it warns.
+pub const LONG_WAIT: Duration = Duration::from_secs(30);
+
+/// A wait ends this much after the warning is due. If the server's clock is a little faster than the
+/// client's, it would otherwise be interrupted twice.
+const WARNING_MARGIN: Duration = Duration::from_millis(50);
 
 /// The shortest wait of a caller that can cancel. Later ones last half of the time so far.
 const MIN_SLICE: Duration = Duration::from_millis(100);
@@ -60,6 +70,34 @@ impl Key {
             _ => Err(InvalidKey::Pair),
         }
     }
+
+    /// Returns the key as `pg_locks` shows it.
+    fn tag(self) -> Tag {
+        let (high, low, numbers) = match self {
+            Self::Number(number) => (number >> 32, number, 1),
+            Self::Pair(first, second) => (first.into(), second.into(), 2),
+        };
+        let mask = i64::from(u32::MAX);
+        Tag { high: high & mask, low: low & mask, numbers }
+    }
+}
+
+/// The field `lock` of the events, for a key without a name. Metrics group locks by the text before
+/// the colon.
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Number(number) => write!(f, "number:{number}"),
+            Self::Pair(first, second) => write!(f, "pair:{first},{second}"),
+        }
+    }
+}
+
+/// A key's two unsigned halves, and how many numbers it has.
+struct Tag {
+    high: i64,
+    low: i64,
+    numbers: u8,
 }
 
 /// Why a name or a number is no [`Key`].
@@ -80,6 +118,8 @@ pub enum InvalidKey {
 pub struct Request {
     /// What to lock.
     pub key: Key,
+    /// Whether other shared requests may hold the lock at the same time.
+    pub is_shared: bool,
     /// `None` waits without limit, and zero tries once.
     pub timeout: Option<Duration>,
     /// Whether the caller may give up between rounds, which must then be short. Each takes a new
@@ -87,6 +127,9 @@ pub struct Request {
     pub is_cancellable: bool,
     /// What shows that a transaction is open.
     pub evidence: Evidence,
+    /// When [`Step::Warn`] is due. It is [`LONG_WAIT`], or `None` if nobody would get the warning or
+    /// that step has been taken.
+    pub warn_after: Option<Duration>,
 }
 
 /// What shows that a try has run in a transaction that is still open.
@@ -137,6 +180,11 @@ pub struct Reply<'a> {
 pub enum Step {
     /// Send another round, unless the caller has given up.
     Send(Round),
+    /// The wait is long. Log a warning, and go on with [`Request::after_warning`].
+    ///
+    /// The round's cell describes the holder, in one line of printable ASCII. A driver that leaves
+    /// the warning out need not send the round.
+    Warn(Round),
     /// The transaction holds the lock.
     Held,
     /// Another session has held the lock until the timeout. The transaction is still usable.
@@ -149,7 +197,7 @@ impl Request {
     /// Returns the first round, which is one statement.
     #[must_use]
     pub const fn first(&self) -> Round {
-        Round { key: self.key, evidence: self.evidence, wait: None }
+        self.round(Purpose::Try)
     }
 
     /// Returns the step that follows `reply`.
@@ -180,19 +228,48 @@ impl Request {
         }
     }
 
+    /// Returns the step that follows [`Step::Warn`], which is then not given again.
+    #[must_use]
+    pub fn after_warning(&mut self, elapsed: Duration) -> Step {
+        self.warn_after = None;
+        self.wait(elapsed)
+    }
+
+    /// Returns the statement that asks whether the session already holds the lock.
+    #[must_use]
+    pub const fn is_held(&self) -> IsHeld {
+        IsHeld { key: self.key, is_shared: self.is_shared }
+    }
+
     fn wait(&self, elapsed: Duration) -> Step {
         let mut limit = self.timeout.map(|timeout| timeout.saturating_sub(elapsed));
         if limit == Some(Duration::ZERO) {
             return Step::Busy;
         }
+
+        if let Some(due) = self.warn_after {
+            if elapsed >= due {
+                return Step::Warn(self.round(Purpose::FindHolder));
+            }
+            let until_warning = due.saturating_sub(elapsed).saturating_add(WARNING_MARGIN);
+            limit = Some(shorter(limit, until_warning));
+        }
         if self.is_cancellable {
             let slice = elapsed.checked_div(2).unwrap_or_default().max(MIN_SLICE);
-            limit = Some(limit.map_or(slice, |remaining| remaining.min(slice)));
+            limit = Some(shorter(limit, slice));
         }
 
         let wait = Wait { millis: limit.map_or(0, to_millis), is_slice: self.is_cancellable };
-        Step::Send(Round { wait: Some(wait), ..self.first() })
+        Step::Send(self.round(Purpose::Wait(wait)))
     }
+
+    const fn round(&self, purpose: Purpose) -> Round {
+        Round { key: self.key, is_shared: self.is_shared, evidence: self.evidence, purpose }
+    }
+}
+
+fn shorter(limit: Option<Duration>, other: Duration) -> Duration {
+    limit.map_or(other, |limit| limit.min(other))
 }
 
 /// Rounds up, because a `lock_timeout` of zero means no limit.
@@ -201,20 +278,41 @@ fn to_millis(limit: Duration) -> u32 {
     millis.unwrap_or(u32::MAX).min(MAX_WAIT_MS)
 }
 
-/// A try, which may come after a wait.
+/// Statements that are sent in order, and of which the last returns one cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Round {
     key: Key,
+    is_shared: bool,
     evidence: Evidence,
-    wait: Option<Wait>,
+    purpose: Purpose,
 }
 
 impl Round {
     /// Returns the text of each statement.
     pub fn statements(self) -> impl Iterator<Item = impl fmt::Display> {
-        let waiting = self.wait.map(|wait| [Statement::Prepare(self.key, wait), Statement::Wait]);
-        waiting.into_iter().flatten().chain([Statement::Try(self.key, self.evidence)])
+        let Self { key, is_shared, evidence, purpose } = self;
+        let suffix = if is_shared { "_shared" } else { "" };
+        let attempt = Statement::Try { key, suffix, evidence };
+
+        let (before, last) = match purpose {
+            Purpose::Try => (None, attempt),
+            Purpose::Wait(wait) => {
+                (Some([Statement::Prepare(key, wait), Statement::Wait { suffix }]), attempt)
+            }
+            Purpose::FindHolder => {
+                (Some([Statement::Seek(key), Statement::FindHolder]), Statement::ReadHolder)
+            }
+        };
+        before.into_iter().flatten().chain([last])
     }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Try,
+    /// A wait, and then a try, which tells whether it has got the lock.
+    Wait(Wait),
+    FindHolder,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -224,29 +322,64 @@ struct Wait {
     is_slice: bool,
 }
 
+/// A `suffix` ends the name of the function that locks, and so selects its mode.
 enum Statement {
-    Try(Key, Evidence),
+    Try {
+        key: Key,
+        suffix: &'static str,
+        evidence: Evidence,
+    },
     /// Passes the key and the limit in settings, because `pg_stat_statements` would keep each text
     /// of a `DO` block. It also lifts the `statement_timeout`, which would abort the transaction.
     Prepare(Key, Wait),
-    Wait,
+    Wait {
+        suffix: &'static str,
+    },
+    /// Passes the key to [`Self::FindHolder`].
+    Seek(Key),
+    /// Describes the holder with the oldest transaction, and counts the others. The only text from
+    /// outside is the application's name, which the server keeps to printable ASCII.
+    FindHolder,
+    ReadHolder,
 }
 
 impl fmt::Display for Statement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Try(key, evidence) => {
+            Self::Try { key, suffix, evidence } => {
                 f.write_str(ON_PRIMARY)?;
                 let key = Arguments(key);
                 let evidence = evidence.expression();
-                write!(f, include_str!("transaction_lock_try.sql"), key = key, evidence = evidence)
+                write!(
+                    f,
+                    include_str!("transaction_lock_try.sql"),
+                    key = key,
+                    suffix = suffix,
+                    evidence = evidence
+                )
             }
             Self::Prepare(key, wait) => {
                 f.write_str(ON_PRIMARY)?;
                 let key = Arguments(key);
                 write!(f, include_str!("transaction_lock_prepare.sql"), key = key, limit = wait)
             }
-            Self::Wait => f.write_str(include_str!("transaction_lock_wait.sql")),
+            Self::Wait { suffix } => {
+                write!(f, include_str!("transaction_lock_wait.sql"), suffix = suffix)
+            }
+            Self::Seek(key) => {
+                let Tag { high, low, numbers } = key.tag();
+                f.write_str(ON_PRIMARY)?;
+                write!(
+                    f,
+                    "SELECT set_config('tenure.xact_sought', \
+                     CAST(ARRAY[{high}, {low}, {numbers}] AS text), true) AS sought"
+                )
+            }
+            Self::FindHolder => f.write_str(include_str!("transaction_lock_holder.sql")),
+            Self::ReadHolder => {
+                f.write_str(ON_PRIMARY)?;
+                f.write_str("SELECT current_setting('tenure.xact_holder') AS holder")
+            }
         }
     }
 }
@@ -254,10 +387,13 @@ impl fmt::Display for Statement {
 /// Asks whether the session already holds a lock, and takes none. `Display` gives its text.
 ///
 /// Only the server knows, because a rollback to a savepoint releases the lock. It does not say
-/// whether the lock ends with the transaction, so a [`Request`] must follow.
+/// whether the lock ends with the transaction, so a [`Request`] must follow. An exclusive lock
+/// counts for a shared request, but a shared lock does not count for an exclusive one.
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::exhaustive_structs, reason = "the clients of the same release build it")]
-pub struct IsHeld(pub Key);
+pub struct IsHeld {
+    key: Key,
+    is_shared: bool,
+}
 
 impl IsHeld {
     /// The statement's only cell if the lock is held.
@@ -266,19 +402,16 @@ impl IsHeld {
 
 impl fmt::Display for IsHeld {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // `pg_locks` shows a key as two unsigned halves, and how many numbers it has.
-        let (high, low, numbers) = match self.0 {
-            Key::Number(number) => (number >> 32, number, 1),
-            Key::Pair(first, second) => (first.into(), second.into(), 2),
-        };
-        let mask = i64::from(u32::MAX);
+        let Tag { high, low, numbers } = self.key.tag();
+        let modes = if self.is_shared { "'ExclusiveLock', 'ShareLock'" } else { "'ExclusiveLock'" };
 
         f.write_str(ON_PRIMARY)?;
         write!(
             f,
             include_str!("transaction_lock_is_held.sql"),
-            high = high & mask,
-            low = low & mask,
+            modes = modes,
+            high = high,
+            low = low,
             numbers = numbers
         )
     }

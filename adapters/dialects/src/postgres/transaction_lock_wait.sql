@@ -14,9 +14,9 @@ BEGIN
     BEGIN
         PERFORM set_config('lock_timeout', current_setting('tenure.xact_wait'), true);
         IF cardinality(wanted) = 1 THEN
-            PERFORM pg_advisory_xact_lock(wanted[1]);
+            PERFORM pg_advisory_xact_lock{suffix}(wanted[1]);
         ELSE
-            PERFORM pg_advisory_xact_lock(CAST(wanted[1] AS integer), CAST(wanted[2] AS integer));
+            PERFORM pg_advisory_xact_lock{suffix}(CAST(wanted[1] AS integer), CAST(wanted[2] AS integer));
         END IF;
         PERFORM set_config('lock_timeout', own_lock_timeout, true);
     EXCEPTION WHEN lock_not_available THEN

@@ -39,5 +39,6 @@ pub use lease::PostgresStore;
 pub use tokio_postgres;
 pub use transaction::{PgRowLock, PgXactLock};
 pub use transaction_lock::{
-    TransactionKey, lock_transaction, lock_transaction_timeout, try_lock_transaction,
+    TransactionKey, lock_transaction, lock_transaction_shared, lock_transaction_shared_timeout,
+    lock_transaction_timeout, try_lock_transaction, try_lock_transaction_shared,
 };

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tenure_dialects::postgres::transaction_lock::{
-    BUSY, Evidence, InvalidKey, Key, Refusal, Reply, Request, Round, Step,
+    BUSY, Evidence, InvalidKey, Key, LONG_WAIT, Refusal, Reply, Request, Round, Step,
 };
 use tenure_store::{ErrorKind, LockName, StoreError};
+use tenure_support::transaction_log::{Outcome, TransactionLog};
 use tokio::time::Instant;
 use tokio_postgres::{SimpleQueryMessage, Transaction};
 
@@ -31,6 +32,9 @@ use crate::errors::statement_failed;
 /// The session's `lock_timeout` and `statement_timeout` do not limit the wait, and are unchanged
 /// after it.
 ///
+/// The call ends with an event of the target `tenure::request`. After 30 s of waiting, a warning of
+/// the target `tenure::long_wait` names the backend that holds the lock.
+///
 /// # Errors
 ///
 /// - [`ErrorKind::InvalidArgument`] for an invalid name, for a transaction that a statement has
@@ -47,7 +51,7 @@ pub async fn lock_transaction(
     transaction: &Transaction<'_>,
     key: impl Into<TransactionKey>,
 ) -> Result<(), StoreError> {
-    lock(transaction, key.into(), None).await
+    lock(transaction, key.into(), Mode::Exclusive, None).await
 }
 
 /// Like [`lock_transaction`], but does not wait.
@@ -59,7 +63,7 @@ pub async fn try_lock_transaction(
     transaction: &Transaction<'_>,
     key: impl Into<TransactionKey>,
 ) -> Result<(), StoreError> {
-    lock(transaction, key.into(), Some(Duration::ZERO)).await
+    lock(transaction, key.into(), Mode::Exclusive, Some(Duration::ZERO)).await
 }
 
 /// Like [`lock_transaction`], but waits for at most `timeout`.
@@ -73,7 +77,49 @@ pub async fn lock_transaction_timeout(
     key: impl Into<TransactionKey>,
     timeout: Duration,
 ) -> Result<(), StoreError> {
-    lock(transaction, key.into(), Some(timeout)).await
+    lock(transaction, key.into(), Mode::Exclusive, Some(timeout)).await
+}
+
+/// Like [`lock_transaction`], but other shared holders may have the lock at the same time.
+///
+/// It excludes an exclusive holder, and a fenced transaction of the same name. Two shared holders
+/// that both go on to ask for the exclusive lock deadlock.
+///
+/// # Errors
+///
+/// Those of [`lock_transaction`].
+pub async fn lock_transaction_shared(
+    transaction: &Transaction<'_>,
+    key: impl Into<TransactionKey>,
+) -> Result<(), StoreError> {
+    lock(transaction, key.into(), Mode::Shared, None).await
+}
+
+/// Like [`lock_transaction_shared`], but does not wait.
+///
+/// # Errors
+///
+/// Also [`ErrorKind::Busy`] if another session holds the exclusive lock, or waits for it. The
+/// transaction is still usable.
+pub async fn try_lock_transaction_shared(
+    transaction: &Transaction<'_>,
+    key: impl Into<TransactionKey>,
+) -> Result<(), StoreError> {
+    lock(transaction, key.into(), Mode::Shared, Some(Duration::ZERO)).await
+}
+
+/// Like [`lock_transaction_shared`], but waits for at most `timeout`.
+///
+/// # Errors
+///
+/// Also [`ErrorKind::Busy`] if another session still holds the exclusive lock, or waits for it. The
+/// transaction is still usable.
+pub async fn lock_transaction_shared_timeout(
+    transaction: &Transaction<'_>,
+    key: impl Into<TransactionKey>,
+    timeout: Duration,
+) -> Result<(), StoreError> {
+    lock(transaction, key.into(), Mode::Shared, Some(timeout)).await
 }
 
 /// What [`lock_transaction`] locks: a name, an `i64`, or a pair of `i32`.
@@ -85,11 +131,13 @@ pub struct TransactionKey {
     key: Result<Key, InvalidKey>,
     /// How messages name the lock.
     label: String,
+    name: Option<LockName>,
 }
 
 impl From<&LockName> for TransactionKey {
     fn from(name: &LockName) -> Self {
-        Self { key: Key::of_name(name.as_bytes()), label: format!("lock \"{}\"", name.excerpt()) }
+        let label = format!("lock \"{}\"", name.excerpt());
+        Self { key: Key::of_name(name.as_bytes()), label, name: Some(name.clone()) }
     }
 }
 
@@ -97,7 +145,7 @@ impl From<&str> for TransactionKey {
     fn from(name: &str) -> Self {
         match LockName::new(name) {
             Ok(name) => Self::from(&name),
-            Err(_) => Self { key: Err(InvalidKey::Name), label: String::new() },
+            Err(_) => Self { key: Err(InvalidKey::Name), label: String::new(), name: None },
         }
     }
 }
@@ -116,7 +164,7 @@ impl From<String> for TransactionKey {
 
 impl From<i64> for TransactionKey {
     fn from(number: i64) -> Self {
-        Self { key: Ok(Key::Number(number)), label: format!("lock {number}") }
+        Self { key: Ok(Key::Number(number)), label: format!("lock {number}"), name: None }
     }
 }
 
@@ -128,32 +176,71 @@ impl From<i32> for TransactionKey {
 
 impl From<(i32, i32)> for TransactionKey {
     fn from((first, second): (i32, i32)) -> Self {
-        Self { key: Ok(Key::Pair(first, second)), label: format!("lock ({first}, {second})") }
+        let label = format!("lock ({first}, {second})");
+        Self { key: Ok(Key::Pair(first, second)), label, name: None }
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Exclusive,
+    Shared,
 }
 
 async fn lock(
     transaction: &Transaction<'_>,
-    TransactionKey { key, label }: TransactionKey,
+    TransactionKey { key, label, name }: TransactionKey,
+    mode: Mode,
     timeout: Option<Duration>,
 ) -> Result<(), StoreError> {
     let key = key.map_err(|invalid| {
         StoreError::refused(invalid.to_string()).with_kind(ErrorKind::InvalidArgument)
     })?;
+    let request = Request {
+        key,
+        is_shared: mode == Mode::Shared,
+        timeout,
+        is_cancellable: true,
+        // The client does not tell whether a statement has ended the transaction.
+        evidence: Evidence::StartTime,
+        warn_after: TransactionLog::wants_warning().then_some(LONG_WAIT),
+    };
 
-    // The client does not tell whether a statement has ended the transaction.
-    let request = Request { key, timeout, is_cancellable: true, evidence: Evidence::StartTime };
+    let lock = name.map_or_else(|| key.to_string(), |name| name.to_string());
+    let mut log = TransactionLog::begin(lock);
+    let result = run(transaction, request, &label, &mut log).await;
+    log.end(match &result {
+        Ok(()) => Outcome::Granted,
+        Err(error) if error.kind() == ErrorKind::Busy => Outcome::Busy,
+        Err(_) => Outcome::Failed,
+    });
+    result
+}
+
+async fn run(
+    transaction: &Transaction<'_>,
+    mut request: Request,
+    label: &str,
+    log: &mut TransactionLog,
+) -> Result<(), StoreError> {
+    let failed = |error: tokio_postgres::Error| statement_failed(&label, &error);
     let started = Instant::now();
 
-    let mut round = request.first();
+    let mut step = Step::Send(request.first());
     loop {
-        let cell = send(transaction, round).await;
-        let cell = cell.map_err(|error| statement_failed(&label.as_str(), &error))?;
-        let elapsed = started.elapsed();
-        let reply = Reply { cell: &cell, is_first: false, is_in_transaction: None, elapsed };
-
-        round = match request.next(reply) {
-            Step::Send(next) => next,
+        step = match step {
+            Step::Send(round) => {
+                let cell = &send(transaction, round).await.map_err(failed)?;
+                let elapsed = started.elapsed();
+                request.next(Reply { cell, is_first: false, is_in_transaction: None, elapsed })
+            }
+            Step::Warn(round) => {
+                if log.become_overdue() {
+                    let holder = send(transaction, round).await.map_err(failed)?;
+                    log.warn(&holder, started.elapsed());
+                }
+                request.after_warning(started.elapsed())
+            }
             Step::Held => return Ok(()),
             Step::Busy => {
                 let error = StoreError::refused_for_now(format!("{label}: {BUSY}"));

@@ -10,6 +10,7 @@ mod warning;
 use std::{sync::Arc, time::Duration};
 
 use tenure_core::Wait;
+use tenure_support::long_waits::TARGET;
 use tokio::runtime::Handle;
 use tracing::Level;
 
@@ -39,7 +40,7 @@ impl LongWait {
         wait_warning: WaitWarning,
     ) -> Option<Self> {
         if wait_warning == WaitWarning::Never
-            || !tracing::event_enabled!(target: warning::TARGET, Level::WARN)
+            || !tracing::event_enabled!(target: TARGET, Level::WARN)
         {
             return None;
         }

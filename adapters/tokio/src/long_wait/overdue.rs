@@ -5,21 +5,18 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use tenure_core::{Access, WarningLimit, WarningVerdict};
-use tenure_store::{Clock as _, SystemClock};
-use tenure_support::locked;
-use tokio::{spawn, time::sleep};
+use tenure_core::Access;
+use tenure_support::{locked, long_waits::admit_warning};
+use tokio::spawn;
 
 use super::warning::{self, Wanted};
 use crate::{
     contention::{Key, Registered, Registry},
     context::LockContext,
-    process::fork::PerProcess,
 };
 
 /// The locks that have overdue waiters, each with whether one of those has been counted.
 static CROWDS: Registry<AtomicBool> = Registry::new();
-static LIMIT: PerProcess<Mutex<WarningLimit>> = PerProcess::new();
 
 /// One request that waits.
 pub(super) struct Waiter {
@@ -51,21 +48,8 @@ impl Waiter {
         let crowd = CROWDS.open(Key::new(&state.lock, Access::Exclusive), AtomicBool::default);
         let is_first = !crowd.swap(true, Ordering::Relaxed);
         state.crowd = Some(crowd);
-        if !is_first {
-            return;
-        }
-
-        let verdict = locked(LIMIT.get()).ask(SystemClock::default().now());
-        match verdict {
-            WarningVerdict::Log => drop(spawn(warning::log(Arc::clone(&state.lock), state.wanted))),
-            WarningVerdict::FirstLeftOut => drop(spawn(report_left_out())),
-            WarningVerdict::LeftOut => {}
+        if is_first && admit_warning() {
+            spawn(warning::log(Arc::clone(&state.lock), state.wanted));
         }
     }
-}
-
-async fn report_left_out() {
-    sleep(WarningLimit::WINDOW).await;
-    let count = locked(LIMIT.get()).take_left_out();
-    warning::log_left_out(count);
 }

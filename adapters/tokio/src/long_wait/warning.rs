@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tenure_core::{Nonce, Role};
 use tenure_store::{Admin, Grant, LockStatus, StoreError};
+use tenure_support::long_waits::TARGET;
 use tokio::time::timeout;
 
 use crate::{
@@ -12,9 +13,6 @@ use crate::{
     lock_status::{derived_name, status},
     store_call,
 };
-
-/// The target of the events, by which an application can filter them.
-pub(super) const TARGET: &str = "tenure::long_wait";
 
 /// What a request waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,10 +35,6 @@ pub(super) async fn log(lock: Arc<LockContext>, wanted: Wanted) {
         holder = %on_one_line(&holder),
         "still waiting for the lock after one TTL"
     );
-}
-
-pub(super) fn log_left_out(count: u32) {
-    tracing::warn!(target: TARGET, count, "further long waits were not logged");
 }
 
 async fn read_status(lock: &LockContext, wanted: Wanted) -> Result<LockStatus, StoreError> {
