@@ -79,17 +79,22 @@ def test_tenures_statements_are_steps(bank_on, server):
     ]
 
 
-def test_a_retry_around_the_longer_form_pays_twice(bank_on):
-    def deposit(store):
+def test_a_retry_around_the_longer_form_pays_twice_only_if_it_checks_the_lease(bank_on):
+    def deposit(store, use=nothing):
         for _ in range(2):
             try:
                 with store.lock(NAME) as lease, lease.fenced(bank.engine) as db:
+                    use(lease)
                     return db.execute(ADD)
             except (tenure.LeaseLost, tenure.StaleToken):
                 continue
 
+    def checks(store):
+        return deposit(store, tenure.Lease.check)
+
     bank = bank_on()
-    assert bank.failure(deposit, "the balance is 30").replay.endswith(".aware")
+    assert bank.explore(deposit).schedules > 0
+    assert bank.failure(checks, "the balance is 30").replay.endswith(".aware")
 
 
 def test_a_cache_that_is_written_after_the_commit_is_found(bank_on):
