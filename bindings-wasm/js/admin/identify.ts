@@ -1,4 +1,5 @@
 // Makes the holders on a store record who they are.
+import { briefly } from "../runtime/briefly.js";
 import { encodeRecord, hostName } from "../base/holder-text.js";
 import type { PermitStore, Store } from "../base/store.js";
 import type { Warn } from "../stores/self-check.js";
@@ -63,13 +64,4 @@ export function recording(
       return one && (() => briefly(record([{ ...one, record: asDetached(one.record) }]), MAX_DELAY));
     },
   };
-}
-
-/** Waits until `work` has ended in any way, for at most `limit` ms. */
-export function briefly(work: Promise<unknown>, limit: number): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, limit);
-    const ended = () => (clearTimeout(timer), resolve());
-    work.then(ended, ended);
-  });
 }

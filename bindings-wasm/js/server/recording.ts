@@ -1,5 +1,5 @@
 // Writes and erases holder records. A failure is only reported, and a slow store delays the response only briefly.
-import { briefly } from "../admin/identify.js";
+import { briefly } from "../runtime/briefly.js";
 import { DIRECT_TIMEOUT } from "../stores/direct-request.js";
 import type { Nonce } from "../base/vocabulary.js";
 import type { Grant } from "./backend.js";
