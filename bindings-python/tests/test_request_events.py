@@ -3,16 +3,54 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
+import math
+import os
 import pickle
+import sys
+import textwrap
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
+from prometheus_client import REGISTRY
+from prometheus_client.parser import text_string_to_metric_families
+from prometheus_client.samples import Sample
 
 import tenure
-from support import eventually, guide_example
+from support import TIMEOUT, eventually, guide_example, program
+
+# Events, and the metrics that the recipes in Python and in JavaScript must both make of them.
+BOTH_RECIPES = Path(__file__).parents[2] / "tests/system/guide/prometheus-recipes.json"
+
+# Three workers take one, two and three locks. Their parent, which takes none, prints the metrics.
+SERVICE = """
+    import logging.handlers, multiprocessing, queue, sys, tenure
+    from support import guide_example
+
+    recipe = guide_example("logs", "Python")
+
+    def work(count):
+        # Events arrive on another thread, and reach this handler after the recipe's.
+        counted = queue.Queue()
+        recipe["requests"].addHandler(logging.handlers.QueueHandler(counted))
+        store = tenure.connect(sys.argv[2])
+        for order in range(count):
+            store.lock(f"order:{order}").acquire().release()
+            counted.get()
+
+    if __name__ == "__main__":
+        context = multiprocessing.get_context(sys.argv[1])
+        workers = [context.Process(target=work, args=[count]) for count in (1, 2, 3)]
+        for worker in workers:
+            worker.start()
+        for worker in workers:
+            worker.join()
+        sys.stdout.buffer.write(recipe["metrics_page"]())
+"""
 
 
 @pytest.fixture
@@ -71,23 +109,72 @@ def test_the_event_is_silent_by_default(
 
 
 @pytest.fixture
-def restored_logger() -> Iterator[None]:
-    yield
+def recipe() -> Iterator[dict[str, Any]]:
+    """Run the guide's recipe for Prometheus, and give its names."""
+    names = guide_example("logs", "Python")
+    yield names
+
+    for metric in "WAITED", "HELD", "JOBS":
+        REGISTRY.unregister(names[metric])
     logger = logging.getLogger("tenure.request")
     logger.handlers.clear()
     logger.setLevel(logging.NOTSET)
     logger.propagate = True
 
 
-@pytest.mark.usefixtures("restored_logger")
-def test_the_guides_recipe_feeds_prometheus(memory: tenure.Store) -> None:
-    from prometheus_client import REGISTRY
+def samples(page: bytes) -> list[Sample]:
+    """Return the recipe's samples on a page of metrics, without their times of creation."""
+    families = text_string_to_metric_families(page.decode())
+    found = [sample for family in families for sample in family.samples]
+    return [it for it in found if it.name.startswith("lock_") and not it.name.endswith("_created")]
 
-    guide_example("logs", "Feeding Prometheus")
+
+def value(page: bytes, metric: str, **labels: str) -> float:
+    return sum(it.value for it in samples(page) if it.name == metric and it.labels == labels)
+
+
+def test_the_guides_recipe_feeds_prometheus(memory: tenure.Store, recipe: dict[str, Any]) -> None:
     with memory.lock("order:7"):
         pass
+    page = recipe["metrics_page"]
     labels = {"lock": "order", "outcome": "released"}
-    eventually(lambda: REGISTRY.get_sample_value("lock_held_seconds_count", labels) == 1)
+    eventually(lambda: value(page(), "lock_held_seconds_count", **labels) == 1)
+
+
+def test_the_recipe_gives_the_same_metrics_as_javascripts(recipe: dict[str, Any]) -> None:
+    expected = json.loads(BOTH_RECIPES.read_text())
+    for event in expected["events"]:
+        logging.getLogger("tenure.request").debug("request ended", extra={"tenure": event})
+
+    totals = {}
+    buckets: dict[str, set[float]] = {}
+    for sample in samples(recipe["metrics_page"]()):
+        if "le" in sample.labels:
+            buckets.setdefault(sample.name, set()).add(float(sample.labels["le"]))
+        else:
+            labels = ",".join(f"{label}={text}" for label, text in sample.labels.items())
+            totals[f"{sample.name}{{{labels}}}"] = sample.value
+    assert totals == expected["totals"]
+    assert buckets == {name: {*bounds, math.inf} for name, bounds in expected["buckets"].items()}
+
+
+@pytest.mark.parametrize("start_method", ["fork", "spawn"])
+def test_the_recipe_adds_up_several_processes(
+    start_method: str, tmp_path: Path, folder_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A forked worker inherits the recipe, as with gunicorn's `--preload`. Others load it."""
+    service = tmp_path / "service.py"
+    service.write_text(textwrap.dedent(SERVICE))
+    counts = tmp_path / "counts"
+    counts.mkdir()
+    monkeypatch.setenv("PROMETHEUS_MULTIPROC_DIR", str(counts))
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent), prepend=os.pathsep)
+
+    with program(sys.executable, service, start_method, folder_url) as process:
+        page, errors = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == 0, errors
+    for metric in "lock_waited_seconds_count", "lock_held_seconds_count":
+        assert value(page.encode(), metric, lock="order", outcome="released") == 1 + 2 + 3, errors
 
 
 def test_busy_names_the_lock_and_the_holders_token(store: tenure.Store, name: str) -> None:
