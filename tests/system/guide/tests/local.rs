@@ -110,6 +110,8 @@ fn examples_in_other_languages_are_excerpts_of_tested_programs() -> Result<()> {
                 "rust" if path.contains("embedding") => page("examples/embedding/driver.rs")?,
                 "c" if path.contains("embedding") => page("examples/embedding/driver.c")?,
                 "python" if path.contains("embedding") => page("examples/embedding/driver.py")?,
+                "python" if path.contains("scheduled") => page("examples/python/scheduler.py")?,
+                "ts" if path.contains("scheduled") => page("bindings-wasm/examples/scheduler.ts")?,
                 "c" if path.contains("firmware") => page("tests/system/firmware-c/panic.c")?,
                 "cmake" if path.contains("firmware") => {
                     page("tests/system/firmware-c/CMakeLists.txt")?
