@@ -78,6 +78,8 @@ mod transaction_lock;
 mod vocabulary;
 #[cfg(feature = "lease")]
 mod waiting;
+#[cfg(any(feature = "lease", feature = "transaction"))]
+mod warning_limit;
 
 #[cfg(target_family = "wasm")]
 #[global_allocator]

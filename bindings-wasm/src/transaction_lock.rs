@@ -6,7 +6,7 @@ use alloc::{
 };
 
 use tenure_dialects::postgres::transaction_lock::{
-    Evidence, InvalidKey, Key, Refusal, Reply, Request, Step,
+    Evidence, InvalidKey, Key, LONG_WAIT, Refusal, Reply, Request, Round, Step,
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
@@ -23,6 +23,7 @@ js_struct! {
     struct TransactionLockRequest: FromJs {
         name: Option<String>,
         numbers: Vec<String>,
+        is_shared: bool,
         timeout: Option<Micros>,
         is_cancellable: bool,
         has_status: bool,
@@ -30,17 +31,20 @@ js_struct! {
 }
 
 js_struct! {
+    /// After the step `warn`, the reply before it is given again, with `has_warned`.
     struct TransactionLockReply: FromJs {
         cell: String,
         is_first: bool,
         is_in_transaction: Option<bool>,
         elapsed: Micros,
+        has_warned: bool,
     }
 }
 
 js_enum! {
     enum TransactionLockStep: ToJs {
         Send { statements: Vec<String> },
+        Warn { statements: Vec<String> },
         Held,
         Busy,
         InvalidKey { message: String },
@@ -55,7 +59,7 @@ pub fn transaction_lock_step(request: &JsValue, reply: &JsValue) -> Result<JsVal
     let request = TransactionLockRequest::from_js(request)?;
     let reply = Option::<TransactionLockReply>::from_js(reply)?;
     let step = match to_request(&request) {
-        Ok(request) => to_js_step(next(&request, reply.as_ref())),
+        Ok(request) => to_js_step(next(request, reply.as_ref())),
         Err(invalid) => TransactionLockStep::InvalidKey { message: invalid.to_string() },
     };
     Ok(step.to_js())
@@ -85,16 +89,19 @@ fn to_request(request: &TransactionLockRequest) -> Result<Request, InvalidKey> {
     let evidence = if request.has_status { Evidence::Status } else { Evidence::Setting };
     Ok(Request {
         key,
-        is_shared: false,
+        is_shared: request.is_shared,
         timeout: request.timeout,
         is_cancellable: request.is_cancellable,
         evidence,
-        warn_after: None,
+        warn_after: Some(LONG_WAIT),
     })
 }
 
-fn next(request: &Request, reply: Option<&TransactionLockReply>) -> Step {
+fn next(mut request: Request, reply: Option<&TransactionLockReply>) -> Step {
     let Some(reply) = reply else { return Step::Send(request.first()) };
+    if reply.has_warned {
+        request.warn_after = None;
+    }
     request.next(Reply {
         cell: &reply.cell,
         is_first: reply.is_first,
@@ -105,10 +112,8 @@ fn next(request: &Request, reply: Option<&TransactionLockReply>) -> Step {
 
 fn to_js_step(step: Step) -> TransactionLockStep {
     match step {
-        Step::Send(round) | Step::Warn(round) => {
-            let statements = round.statements().map(|statement| statement.to_string()).collect();
-            TransactionLockStep::Send { statements }
-        }
+        Step::Send(round) => TransactionLockStep::Send { statements: texts(round) },
+        Step::Warn(round) => TransactionLockStep::Warn { statements: texts(round) },
         Step::Held => TransactionLockStep::Held,
         Step::Busy => TransactionLockStep::Busy,
         Step::Refuse(refusal @ (Refusal::Standby | Refusal::Yugabyte)) => {
@@ -116,4 +121,8 @@ fn to_js_step(step: Step) -> TransactionLockStep {
         }
         Step::Refuse(refusal) => TransactionLockStep::Misuse { message: refusal.to_string() },
     }
+}
+
+fn texts(round: Round) -> Vec<String> {
+    round.statements().map(|statement| statement.to_string()).collect()
 }

@@ -1,13 +1,13 @@
 //! The core's rules for local waiters. JavaScript keeps a streak and a slow link as plain values,
 //! so that a queue has nothing to free.
 
-use tenure_core::{Instant, LeaseConfig, SlowLink, Streak, TimedOut, WarningLimit, WarningVerdict};
+use tenure_core::{Instant, LeaseConfig, SlowLink, Streak, TimedOut};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::{
     js::{
         convert::{Converted, FromJs as _, ToJs as _},
-        declare::{js_strings, js_struct},
+        declare::js_struct,
     },
     vocabulary::Micros,
 };
@@ -25,11 +25,6 @@ js_struct! {
 js_struct! {
     /// A request that has timed out: its waiter's limit, and how long it had.
     TimedOut: FromJs, ToJs { limit: Micros, after: Micros }
-}
-
-js_strings! {
-    /// What to do with a warning.
-    WarningVerdict { Log, FirstLeftOut, LeftOut }
 }
 
 /// Returns the `Streak` after a grant at this time, or without one after a refusal by the store.
@@ -66,33 +61,4 @@ pub fn slow_link_after(
         link.replied(request.after);
     }
     Ok(link.longest.to_js())
-}
-
-/// The limit on a process's warnings about long waits.
-#[wasm_bindgen]
-pub(crate) struct RawWarningLimit(WarningLimit);
-
-#[wasm_bindgen]
-impl RawWarningLimit {
-    /// Returns a `WarningVerdict`.
-    pub fn ask(&mut self, now: f64) -> JsValue {
-        self.0.ask(Instant::from_micros(now as u64)).to_js()
-    }
-
-    /// Counts a warning that is given in any case, and so is never left out.
-    pub fn note(&mut self, now: f64) {
-        let mut limit = self.0;
-        if limit.ask(Instant::from_micros(now as u64)) == WarningVerdict::Log {
-            self.0 = limit;
-        }
-    }
-
-    pub fn take_left_out(&mut self) -> u32 {
-        self.0.take_left_out()
-    }
-}
-
-#[wasm_bindgen]
-pub fn new_warning_limit() -> RawWarningLimit {
-    RawWarningLimit(WarningLimit::default())
 }

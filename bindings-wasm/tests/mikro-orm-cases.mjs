@@ -138,6 +138,16 @@ function testRefusals(connect) {
     assert.equal(await admin("SELECT sum(balance)::int FROM account"), 5);
   });
 
+  test("a change under a shared lock does not let in the exclusive one", limit, async (t) => {
+    const em = await connect(t);
+
+    await em.fork().transactional(async (fork) => {
+      await lockTransaction(fork, "account:7", { mode: "shared" });
+      fork.create(Account, { balance: 5 });
+      await assert.rejects(lockTransaction(fork, "account:7"), NOT_EMPTY);
+    });
+  });
+
   test("an entity that is loaded beside the lock's wait is refused", limit, async (t) => {
     const em = await connect(t);
     const holder = await holding(t, "account:7");

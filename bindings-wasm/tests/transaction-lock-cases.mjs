@@ -7,9 +7,13 @@ import { lockTransaction } from "tenure/transaction";
 
 import { until } from "./behaviour/helpers.mjs";
 import { admin, counter, hasWaiter, pooledUrl, url } from "./fenced/database.mjs";
+import { skipper } from "./skip-time.mjs";
 
 export const limit = { timeout: 120_000 };
 export const BUSY = { name: "LeaseDeniedError", reason: "busy" };
+
+/** In ms. It also outlasts the minute in which a process's warnings are limited. */
+export const PAST_WARNING = 61_000;
 
 const UPDATES = 20;
 const OWN_TIMEOUTS = "SELECT set_config('lock_timeout', '50ms', true), set_config('statement_timeout', '1s', true)";
@@ -78,6 +82,40 @@ export function describeTransactionLock(kind, open) {
         await Promise.all([lockTransaction(lockable, name), commit]);
         assert.equal((await sql(transaction, TIMEOUTS))[0].settings, "50ms 1s");
       });
+    });
+
+    test("shared holders overlap, and exclude an exclusive one", limit, async (t) => {
+      const { inTransaction } = await connect(t);
+      const { name } = await counter(t);
+      const other = await holding(t, name);
+      const sharedTry = { mode: "shared", ifAvailable: true };
+
+      await inTransaction(async (lockable) => {
+        await assert.rejects(lockTransaction(lockable, name, sharedTry), BUSY);
+        const commit = until(hasWaiter).then(() => other.query("COMMIT; BEGIN"));
+        await Promise.all([lockTransaction(lockable, name, { mode: "shared" }), commit]);
+
+        await assert.rejects(lockTransaction(other, name, { ifAvailable: true }), BUSY);
+        await lockTransaction(other, name, sharedTry);
+      });
+    });
+
+    test("a long wait names the backend, and goes on", limit, async (t) => {
+      const { sql, inTransaction } = await connect(t);
+      const { name } = await counter(t);
+      const holder = await holding(t, name);
+      const skip = skipper(t);
+      const warnings = [];
+
+      await inTransaction(async (lockable, transaction) => {
+        await sql(transaction, OWN_TIMEOUTS);
+        const locking = lockTransaction(lockable, name, { onWarning: (message) => warnings.push(message) });
+        skip(PAST_WARNING);
+        await Promise.all([locking, until(hasWaiter).then(() => holder.query("COMMIT"))]);
+        assert.equal((await sql(transaction, TIMEOUTS))[0].settings, "50ms 1s");
+      });
+      assert.equal(warnings.length, 1);
+      assert.match(warnings[0], new RegExp(`^still waiting for "${name}" .* is backend ${holder.processID}, client`));
     });
 
     test("concurrent calls on one transaction run in order", limit, async (t) => {

@@ -14,7 +14,7 @@ import { lockTransaction } from "tenure/transaction";
 
 import { until } from "./behaviour/helpers.mjs";
 import { CLIENTS } from "./fenced/clients.mjs";
-import { admin, hasWaiter, never, url } from "./fenced/database.mjs";
+import { admin, counter, hasWaiter, never, url } from "./fenced/database.mjs";
 import { blocksOf, evaluate } from "./fenced/guide.mjs";
 import { command, startPostgres } from "./servers.mjs";
 import { BUSY, begin, describeTransactionLock, holding, limit } from "./transaction-lock-cases.mjs";
@@ -45,6 +45,19 @@ test("it and `tenure run` on postgres+advisory:// exclude each other", limit, as
   job.child.stdin.end("\n");
   await lockTransaction(client, "größe");
   assert.equal(await job.status, 0);
+});
+
+test("a shared holder and a fenced transaction exclude each other", limit, async (t) => {
+  const { name, holder } = await counter(t);
+  const lease = await holder(1);
+  const { db, close } = CLIENTS.pg(url, 2);
+  t.after(close);
+  const reader = await begin(t);
+  const share = () => lockTransaction(reader, name, { mode: "shared", ifAvailable: true });
+
+  await lease.fenced(db, () => assert.rejects(share(), BUSY));
+  await share();
+  await assert.rejects(lease.fenced(db, { timeout: 200 }, never), { name: "FenceTimeoutError" });
 });
 
 test("a free lock changes no setting if the client tells that a transaction is open", limit, async (t) => {
@@ -79,6 +92,9 @@ test("an invalid key or option is refused before anything is sent", limit, async
   for (const timeout of [-1, NaN, "1"]) await assert.rejects(lockTransaction(never, 7, { timeout }), RangeError);
   for (const options of [never, 10, { ttl: 1 }, { signal: 1 }, { ifAvailable: true, timeout: 1 }]) {
     await assert.rejects(lockTransaction(never, 7, options), TypeError);
+  }
+  for (const option of ["mode", "onRequestEnd", "onWarning"]) {
+    await assert.rejects(lockTransaction(never, 7, { [option]: "read" }), new RegExp(`TypeError: ${option} must be`));
   }
   await assert.rejects(lockTransaction(never, 7, { signal: AbortSignal.abort() }), { name: "AbortError" });
 });

@@ -18,15 +18,18 @@ export interface RequestEnd {
    * - `released`: the lease was held until its release, whether or not the work succeeded.
    * - `lost`: it ended before that, also by `atMost` or `close`.
    * - `detached`: a ticket has taken it.
+   * - `granted`: a transaction has its lock. The library does not see when that ends, so `heldMs` is 0.
    * - `busy`: the lock was held, with `ifAvailable` or until `AbortSignal.timeout` ended the wait.
    * - `cancelled`: another signal or `close` ended the wait.
    * - `failed`: the arguments were invalid, or the store refused, failed or did not answer before the timeout.
    */
-  outcome: "released" | "lost" | "detached" | "busy" | "cancelled" | "failed";
+  outcome: "released" | "lost" | "detached" | "granted" | "busy" | "cancelled" | "failed";
   /** From the call until the grant, or without one until the end. */
   waitedMs: number;
   /** From the grant until the lease was lost or its release ended. It is 0 without a grant. */
   heldMs: number;
+  /** For a request with a period, once its record was read: whether the job succeeded, did not, or was not due. */
+  job?: "done" | "failed" | "not_due";
 }
 
 /** The timing of a lease, in milliseconds, and the hooks of its request. */

@@ -111,7 +111,7 @@ export function checkDrift(value: unknown): void {
   }
 }
 
-function checkHook(option: string, hook: unknown): void {
+export function checkHook(option: string, hook: unknown): void {
   if (hook && typeof hook !== "function") throw new TypeError(`${option} must be a function, not ${describe(hook)}`);
 }
 

@@ -3,11 +3,9 @@ import { ChurningMap } from "../base/churning.js";
 import { Alarm } from "../runtime/alarm.js";
 import { clock } from "../runtime/clock.js";
 import { printable } from "../base/errors.js";
-import type { Bindings } from "../generated/glue.js";
-import type { WarningVerdict } from "../generated/types.js";
-import { wasm } from "../wasm/module.js";
 import type { Instant, Micros, Token } from "../base/vocabulary.js";
 import { IN_WORKER } from "../runtime/workers.js";
+import { WINDOW, admitWarning, countWarning } from "./warning-limit.js";
 
 /** One caller's wait for one name. */
 export interface Wait {
@@ -20,11 +18,6 @@ export interface Wait {
   describeHolder(): Promise<string | undefined>;
   warn(message: string): void;
 }
-
-/** The time within which the process's warnings are limited. */
-const WINDOW: Micros = 60_000_000;
-
-let limit: ReturnType<Bindings["new_warning_limit"]> | undefined;
 
 interface Warning {
   readonly name: string;
@@ -62,8 +55,7 @@ export function noteHolder(store: object, name: string, token: Token | undefined
 /** Counts another warning about the waiters for `name`, who then get none for their long wait. */
 export function noteWarning(store: object, name: string): void {
   const warning = { name, at: clock.now(), isCurrent: true };
-  limit ??= wasm().new_warning_limit();
-  limit.note(warning.at);
+  countWarning(warning.at);
   remember(warning);
   crowdsByStore.get(store)?.get(name)?.silence(warning);
 }
@@ -140,10 +132,7 @@ class Crowd {
     const warning = { name: this.#name, at: now, isCurrent: true };
     this.silence(warning);
 
-    limit ??= wasm().new_warning_limit();
-    const verdict: WarningVerdict = limit.ask(now);
-    if (verdict === "firstLeftOut") reportLeftOut(first, now + WINDOW);
-    if (verdict !== "log") return;
+    if (!admitWarning(now, (message) => first.warn(message))) return;
 
     remember(warning);
     void this.#warn(first, now - first.since);
@@ -159,16 +148,6 @@ class Crowd {
 
 function remember(warning: Warning): void {
   warnings = [...warnings.filter(({ at }) => warning.at < at + WINDOW), warning];
-}
-
-/** Reports the number of warnings that were left out, at the time `due`, and to the hook of the first. */
-function reportLeftOut(first: Wait, due: Instant): void {
-  const alarm = new Alarm(() => {
-    if (clock.now() < due) return alarm.set(due);
-    first.warn(`${limit!.take_left_out()} further long waits were not logged`);
-  });
-  alarm.unref();
-  alarm.set(due);
 }
 
 /** The warning of a nested request comes with a renewal, so it is given half a TTL more. */

@@ -6,8 +6,11 @@ import type { TransactionLockReply, TransactionLockRequest, TransactionLockStep 
 import { wasm } from "../wasm/module.js";
 import { permanent } from "../stores/failures.js";
 import { type TransactionKey, type TransactionLockOptions, toRequest } from "./arguments.js";
-import { join, unwrap } from "./clients.js";
+import { type Joined, join, unwrap } from "./clients.js";
 import { queueOf } from "./queue.js";
+import { CallReport } from "./report.js";
+
+type Progress = Extract<TransactionLockStep, { kind: "send" | "warn" | "held" }>;
 
 /**
  * Takes a PostgreSQL advisory lock that `transaction` holds until it commits or rolls back. It needs no store and no
@@ -30,32 +33,54 @@ export async function lockTransaction(
   key: TransactionKey,
   options?: TransactionLockOptions,
 ): Promise<void> {
-  const wanted = toRequest(key, options ?? {});
+  const report = new CallReport(options ?? {});
+  try {
+    await acquire(transaction, key, options ?? {}, report);
+  } catch (error) {
+    report.failed(error);
+    throw error;
+  }
+  report.granted();
+}
+
+async function acquire(
+  transaction: object,
+  key: TransactionKey,
+  options: TransactionLockOptions,
+  report: CallReport,
+): Promise<void> {
+  const wanted = toRequest(key, options);
+  report.identify(wanted);
   const unwrapped = unwrap(transaction);
   const client = join(unwrapped);
   refuseCachedReads(transaction);
   const request = { ...wanted, hasStatus: client.isInTransaction?.() !== undefined };
-  const started = clock.now();
 
   // This throws for an invalid key, which need not wait for its turn.
-  let statements = nextStatements(request, undefined, `${key}`);
+  let step = nextStep(request, undefined, `${key}`);
 
   const queue = queueOf(unwrapped);
-  const call = { deadline: started + (request.timeout ?? Infinity), signal: options?.signal };
+  const call = { deadline: report.began + (request.timeout ?? Infinity), signal: options.signal };
   try {
     if (!(await queue.enter(call))) throw new LeaseDeniedError(`${key}`, "busy");
 
-    for (let isFirst = true; statements.length > 0; isFirst = false) {
+    let cell = "";
+    let hasWarned = false;
+    for (let isFirst = true; step.kind !== "held"; isFirst = false) {
       call.signal?.throwIfAborted();
       // A try is one statement.
-      if (statements.length > 1) queue.reportBlocked();
+      if (step.statements.length > 1) queue.reportBlocked();
 
-      let result: unknown;
-      for (const statement of statements) result = await client.query(statement);
+      if (step.kind === "send") {
+        cell = await send(client, step.statements);
+      } else {
+        hasWarned = true;
+        if (report.becomeOverdue()) report.warn(await send(client, step.statements));
+      }
 
-      const elapsed = clock.now() - started;
-      const reply = { cell: firstCell(result), isFirst, isInTransaction: client.isInTransaction?.(), elapsed };
-      statements = nextStatements(request, reply, `${key}`);
+      const elapsed = clock.now() - report.began;
+      const reply = { cell, isFirst, isInTransaction: client.isInTransaction?.(), elapsed, hasWarned };
+      step = nextStep(request, reply, `${key}`);
     }
   } finally {
     queue.leave(call);
@@ -65,16 +90,18 @@ export async function lockTransaction(
   refuseCachedReads(transaction);
 }
 
-/** Returns the statements of the next round, or none if the lock is held. */
-function nextStatements(
-  request: TransactionLockRequest,
-  reply: TransactionLockReply | undefined,
-  lock: string,
-): readonly string[] {
+/** Throws if the step is one that fails the call. */
+function nextStep(request: TransactionLockRequest, reply: TransactionLockReply | undefined, lock: string): Progress {
   const step: TransactionLockStep = wasm().transaction_lock_step(request, reply);
-  if (step.kind === "held") return [];
-  if (step.kind === "send") return step.statements;
+  if (step.kind === "send" || step.kind === "warn" || step.kind === "held") return step;
   throw errorOf(step, lock);
+}
+
+/** Resolves to the cell of the last statement. */
+async function send(client: Joined, statements: readonly string[]): Promise<string> {
+  let result: unknown;
+  for (const statement of statements) result = await client.query(statement);
+  return firstCell(result);
 }
 
 /** Clients return rows as objects or arrays, and wrap them in `{ rows }` or in another array. */
@@ -85,7 +112,7 @@ function firstCell(result: any): string {
   return typeof cell === "string" ? cell : "";
 }
 
-function errorOf(step: Exclude<TransactionLockStep, { kind: "send" | "held" }>, lock: string): Error {
+function errorOf(step: Exclude<TransactionLockStep, Progress>, lock: string): Error {
   if (step.kind === "busy") return new LeaseDeniedError(lock, "busy");
   if (step.kind === "invalidKey") return new RangeError(step.message);
 
