@@ -32,6 +32,7 @@ mod statements;
 mod statistics;
 mod transaction;
 mod transaction_lock;
+mod transaction_lock_events;
 mod wake_ups;
 
 use tenure_asking as asking;

@@ -5,9 +5,10 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use tenure_core::Reply;
 use tenure_postgres::{
-    PostgresAdvisoryStore, TransactionKey, lock_transaction, lock_transaction_timeout,
+    PostgresAdvisoryStore, TransactionKey, lock_transaction, lock_transaction_shared,
+    lock_transaction_shared_timeout, lock_transaction_timeout,
     tokio_postgres::{IsolationLevel, Transaction},
-    try_lock_transaction,
+    try_lock_transaction, try_lock_transaction_shared,
 };
 use tenure_servers::postgres;
 use tenure_store::ErrorKind;
@@ -106,6 +107,35 @@ async fn numbers_are_the_servers_own_keys() {
         let try_lock = format!("SELECT pg_try_advisory_xact_lock({arguments})::int::bigint");
         assert_eq!(database.number(&try_lock).await, 0);
         transaction.commit().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn shared_holders_overlap_and_exclude_an_exclusive_one() {
+    let database = Database::bare().await;
+    let mut one = database.client().await;
+    let mut two = database.client().await;
+    let mut three = database.client().await;
+
+    for key in [TransactionKey::from("report"), (7, -1).into()] {
+        let writer = one.transaction().await.unwrap();
+        let first = two.transaction().await.unwrap();
+        let second = three.transaction().await.unwrap();
+        lock_transaction(&writer, key.clone()).await.unwrap();
+        let short = Duration::from_millis(50);
+        let refused = lock_transaction_shared_timeout(&first, key.clone(), short).await;
+        assert_eq!(refused.unwrap_err().kind(), ErrorKind::Busy);
+
+        let commit = async {
+            database.waits_for("advisory").await;
+            writer.commit().await.unwrap();
+        };
+        let (locked, ()) = tokio::join!(lock_transaction_shared(&first, key.clone()), commit);
+        locked.unwrap();
+
+        let refused = try_lock_transaction(&second, key.clone()).await;
+        assert_eq!(refused.unwrap_err().kind(), ErrorKind::Busy);
+        try_lock_transaction_shared(&second, key).await.unwrap();
     }
 }
 
