@@ -1,10 +1,13 @@
 //! The dialect of a transaction's lock. `tenure._transaction_lock` does the I/O.
 
+use std::{mem, time::Duration};
+
 use pyo3::{exceptions::PyRuntimeError, prelude::*, types::PyInt};
 use tenure::{ErrorKind, Excerpt};
 use tenure_dialects::postgres::transaction_lock::{
-    BUSY, Evidence, IsHeld, Key, Refusal, Reply, Request, Round, Step,
+    BUSY, Evidence, IsHeld, Key, LONG_WAIT, Refusal, Reply, Request, Round, Step,
 };
+use tenure_support::transaction_log::{Outcome, TransactionLog};
 
 use crate::{convert::duration, error::Error};
 
@@ -14,6 +17,13 @@ pub(crate) struct TransactionLock {
     request: Request,
     /// How messages name the lock.
     label: String,
+    /// It is `None` once the call has ended.
+    log: Option<TransactionLog>,
+    /// Whether the round in progress returns the holder, for the warning.
+    is_finding_holder: bool,
+    /// Whether the wait has been long enough for a warning.
+    #[pyo3(get)]
+    is_overdue: bool,
 }
 
 #[pymethods]
@@ -21,13 +31,15 @@ impl TransactionLock {
     #[classattr]
     const HELD: &'static str = IsHeld::YES;
 
-    /// `numbers` is the key if there is no `name`.
+    /// `numbers` is the key if there is no `name`. `warns` is whether a warning would be logged.
     #[new]
     fn new(
         name: Option<&[u8]>,
         numbers: Vec<Bound<'_, PyInt>>,
+        is_shared: bool,
         timeout: Option<f64>,
         is_cancellable: bool,
+        warns: bool,
     ) -> PyResult<Self> {
         // A number that does not even fit here is out of range too.
         let numbers: Vec<_> =
@@ -42,13 +54,16 @@ impl TransactionLock {
         };
         let request = Request {
             key,
-            is_shared: false,
+            is_shared,
             timeout: timeout.map(duration),
             is_cancellable,
             evidence: Evidence::Setting,
-            warn_after: None,
+            warn_after: warns.then_some(LONG_WAIT),
         };
-        Ok(Self { request, label })
+
+        let lock = name.map_or_else(|| key.to_string(), |name| name.escape_ascii().to_string());
+        let log = Some(TransactionLog::begin(lock));
+        Ok(Self { request, label, log, is_finding_holder: false, is_overdue: false })
     }
 
     #[staticmethod]
@@ -77,16 +92,42 @@ impl TransactionLock {
 
     /// Returns the statements of the next round, or none if the lock is held.
     fn next(
-        &self,
+        &mut self,
         cell: &str,
         is_first: bool,
         is_in_transaction: Option<bool>,
         elapsed: f64,
     ) -> PyResult<Vec<String>> {
+        let elapsed = duration(elapsed);
+        let step = if mem::take(&mut self.is_finding_holder) {
+            if let Some(log) = &self.log {
+                log.warn(cell, elapsed);
+            }
+            self.request.after_warning(elapsed)
+        } else {
+            self.request.next(Reply { cell, is_first, is_in_transaction, elapsed })
+        };
+        self.statements_of(step, elapsed)
+    }
+
+    /// Logs the request event. An `outcome` that is not known counts as `failed`.
+    fn end(&mut self, outcome: &str) {
+        let Some(log) = self.log.take() else { return };
+        log.end(match outcome {
+            "granted" => Outcome::Granted,
+            "busy" => Outcome::Busy,
+            "cancelled" => Outcome::Cancelled,
+            _ => Outcome::Failed,
+        });
+    }
+}
+
+impl TransactionLock {
+    fn statements_of(&mut self, step: Step, elapsed: Duration) -> PyResult<Vec<String>> {
         let label = &self.label;
-        let reply = Reply { cell, is_first, is_in_transaction, elapsed: duration(elapsed) };
-        match self.request.next(reply) {
-            Step::Send(round) | Step::Warn(round) => Ok(texts(round)),
+        match step {
+            Step::Send(round) => Ok(texts(round)),
+            Step::Warn(round) => self.become_overdue(round, elapsed),
             Step::Held => Ok(Vec::new()),
             Step::Busy => Err(Error::new(ErrorKind::Busy, format!("{label}: {BUSY}")).into()),
             Step::Refuse(refusal @ (Refusal::Standby | Refusal::Yugabyte)) => {
@@ -94,6 +135,18 @@ impl TransactionLock {
             }
             Step::Refuse(refusal) => Err(PyRuntimeError::new_err(format!("{label}: {refusal}"))),
         }
+    }
+
+    /// Returns the statements of `find_holder`, unless the warning is left out.
+    fn become_overdue(&mut self, find_holder: Round, elapsed: Duration) -> PyResult<Vec<String>> {
+        self.is_overdue = true;
+        self.is_finding_holder = self.log.as_mut().is_some_and(TransactionLog::become_overdue);
+        if self.is_finding_holder {
+            return Ok(texts(find_holder));
+        }
+
+        let step = self.request.after_warning(elapsed);
+        self.statements_of(step, elapsed)
     }
 }
 

@@ -82,6 +82,38 @@ async def test_a_free_lock_changes_no_setting(client, name):
         assert await client.sql(db, tried) == ""
 
 
+@case(ON_POSTGRES)
+async def test_shared_holders_overlap_and_exclude_an_exclusive_one(client, name):
+    with holding(client.database, name) as other:
+        async with transaction(client) as db:
+            with pytest.raises(tenure.Busy):
+                await lock(client, db, name, shared=True, blocking=False)
+
+            commit = client.start(commit_for_waiter(client, other))
+            await lock(client, db, name, shared=True)
+            await client.finish(commit)
+
+            with pytest.raises(tenure.Busy):
+                tenure.lock_transaction(other, name, blocking=False)
+            tenure.lock_transaction(other, name, shared=True, blocking=False)
+
+
+def test_a_shared_holder_and_a_fenced_transaction_exclude_each_other(postgres, name):
+    with psycopg.connect(postgres.url) as reader, psycopg.connect(postgres.url) as writer:
+        with tenure.fenced(name, 1, writer), pytest.raises(tenure.Busy):
+            tenure.lock_transaction(reader, name, shared=True, blocking=False)
+
+        tenure.lock_transaction(reader, name, shared=True)
+        blocked = pytest.raises(tenure.FenceTimeout, match=f"backend {reader.info.backend_pid} ")
+        with blocked, tenure.fenced(name, 1, writer, timeout=0.2):
+            pytest.fail("the block has run")
+
+
+def test_shared_must_be_a_bool():
+    with pytest.raises(TypeError, match="shared must be a bool, not str"):
+        tenure.lock_transaction(None, 7, shared="exclusive")
+
+
 def test_a_driver_that_hides_its_transaction_must_show_it(postgres, name, monkeypatch):
     monkeypatch.setattr("tenure._transaction_lock.is_in_transaction", lambda _: None)
     with psycopg.connect(postgres.url, autocommit=True) as connection:

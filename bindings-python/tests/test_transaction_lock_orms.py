@@ -190,6 +190,23 @@ def test_pending_changes_are_refused_under_a_similar_lock(engine, other_lock):
             tenure.lock_transaction(session, 7)
 
 
+@pytest.mark.parametrize("is_held_shared", [False, True])
+def test_either_mode_counts_for_a_shared_lock_that_is_taken_again(engine, is_held_shared):
+    with orm.Session(engine) as session:
+        tenure.lock_transaction(session, "account:7", shared=is_held_shared)
+        session.add(Account(id=8, balance=0))
+        tenure.lock_transaction(session, "account:7", shared=True)
+        assert session.new
+
+
+def test_a_shared_lock_does_not_count_as_an_exclusive_one_that_is_taken_again(engine):
+    with orm.Session(engine) as session:
+        tenure.lock_transaction(session, "account:7", shared=True)
+        session.get(Account, 7).balance += 10
+        with pytest.raises(RuntimeError, match="pending changes"):
+            tenure.lock_transaction(session, "account:7")
+
+
 def test_pending_changes_are_refused_if_another_session_has_the_lock(engine):
     with orm.Session(engine) as holder, orm.Session(engine) as session:
         tenure.lock_transaction(holder, "account:7")
@@ -267,6 +284,27 @@ def test_the_guides_example_for_several_locks_keeps_every_payment(bank, async_en
 
     asyncio.run(pay_concurrently())
     assert balance(bank) == 4
+
+
+def test_the_guides_shared_lock_lets_in_a_reader_and_no_writer(bank, engine):
+    statement = guide_example("transaction-lock", "A shared lock", Account=Account)["statement"]
+    with orm.Session(engine) as first, orm.Session(engine) as second:
+        assert [statement(first), statement(second)] == [0, 0]
+        assert not is_free(bank)
+
+
+def test_the_guides_test_runs_on_sqlite():
+    engine = sqlalchemy.create_engine("sqlite://")
+    Base.metadata.create_all(engine)
+    statement = guide_example("transaction-lock", "A shared lock", Account=Account)["statement"]
+    names = {"Account": Account, "statement": statement}
+    test = guide_example("transaction-lock", "Testing on SQLite", **names)["test_statement"]
+
+    with orm.Session(engine) as session:
+        with pytest.raises(tenure.Unsupported):
+            statement(session)
+        test(session)
+    engine.dispose()
 
 
 def undetected(**names):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import time
 from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Optional, Union
@@ -15,6 +16,7 @@ from ._fenced.database import complete, is_in_transaction
 from ._joined import Client, client_of, resolve
 from ._joined.turns import turn_on
 from ._keeping import keeps_advisory_lock
+from ._process import flush_events, logger, prepare, request_logger
 from ._quoting import quoted
 
 Key = Union[Name, int, tuple[int, int]]
@@ -37,7 +39,12 @@ _BEHIND_KEPT_LEASE = (
 
 
 def lock_transaction(
-    database: object, key: Key, *, blocking: bool = True, timeout: Optional[Duration] = None
+    database: object,
+    key: Key,
+    *,
+    shared: bool = False,
+    blocking: bool = True,
+    timeout: Optional[Duration] = None,
 ) -> None:
     """Take a PostgreSQL advisory lock that the open transaction holds until it ends.
 
@@ -46,19 +53,24 @@ def lock_transaction(
     session's objects. A rollback to an earlier savepoint releases the lock.
 
     A session that has pending changes can only take a lock again that it already holds. Nothing is
-    then flushed or expired.
+    then flushed or expired. A shared lock that it holds does not count as the exclusive one.
 
     If you have a session, pass it. With `session.connection()`, its objects are not expired, and
     its pending changes are not refused.
 
     key: a name, which is the same lock as on `postgres+advisory://`; or one of PostgreSQL's own
         keys, which are a signed 64-bit `int` and a pair of signed 32-bit ones.
+    shared: lets in other shared holders, but no exclusive holder and no fenced transaction. Two
+        shared holders that both go on to ask for the exclusive lock deadlock.
     blocking: `False` tries once.
     timeout: how long to wait. The default is no limit, whatever the session's `lock_timeout` and
         `statement_timeout` are. They are unchanged afterwards.
 
     Raises `Busy` if the lock stays held, and the transaction is then still usable. A deadlock
     raises the client's own error.
+
+    The call ends with an event on the logger `tenure.request`. After 30 s of waiting, a warning on
+    the logger `tenure` names the backend that holds the lock.
 
     These are refused, because the lock would protect nothing: a pool or engine (`TypeError`);
     autocommit, REPEATABLE READ, SERIALIZABLE and a session's pending changes (`RuntimeError`); a
@@ -67,13 +79,13 @@ def lock_transaction(
     limit = _limit(blocking, timeout)
     # It is still tried, because that lease may be in another database.
     is_kept = isinstance(key, (str, bytes)) and keeps_advisory_lock(encode("key", key))
-    request = _request(key, 0 if is_kept else limit, is_cancellable=False)
-    client = client_of(resolve(database))
-    if client.is_async:
-        raise TypeError("this client is asynchronous: await lock_transaction_async")
+    request = _request(key, shared, 0 if is_kept else limit, is_cancellable=False)
 
     try:
-        with _naming_busy(key):
+        with _reporting(request), _naming_busy(key):
+            client = client_of(resolve(database))
+            if client.is_async:
+                raise TypeError("this client is asynchronous: await lock_transaction_async")
             complete(_Call(client, request).run(before_wait=lambda: None))
     except Busy as error:
         if is_kept:
@@ -82,7 +94,12 @@ def lock_transaction(
 
 
 def lock_transaction_async(
-    database: object, key: Key, *, blocking: bool = True, timeout: Optional[Duration] = None
+    database: object,
+    key: Key,
+    *,
+    shared: bool = False,
+    blocking: bool = True,
+    timeout: Optional[Duration] = None,
 ) -> Coroutine[Any, Any, None]:
     """Like `lock_transaction`, for asyncio: await it. It reloads a session's objects.
 
@@ -93,12 +110,21 @@ def lock_transaction_async(
     Concurrent calls on one client run one after another, in order.
     """
     # The coroutine may run in another task, for which a scoped session has another session.
-    return _lock_async(resolve(database), key, blocking, timeout)
+    return _lock_async(resolve(database), key, shared, blocking, timeout)
 
 
-async def _lock_async(database: object, key: Key, blocking: bool, timeout: Duration | None) -> None:
+async def _lock_async(
+    database: object, key: Key, shared: bool, blocking: bool, timeout: Duration | None
+) -> None:
     limit = _limit(blocking, timeout)
-    request = _request(key, limit, is_cancellable=True)
+    request = _request(key, shared, limit, is_cancellable=True)
+    with _reporting(request), _naming_busy(key):
+        await _run_in_turn(database, key, request, limit)
+
+
+async def _run_in_turn(
+    database: object, key: Key, request: _native.TransactionLock, limit: float | None
+) -> None:
     client = client_of(database)
     if not client.is_async:
         raise TypeError(
@@ -107,7 +133,7 @@ async def _lock_async(database: object, key: Key, blocking: bool, timeout: Durat
         )
 
     call = _Call(client, request)
-    with _naming_busy(key), turn_on(database) as turn:
+    with turn_on(database) as turn:
         if not await turn.wait(limit):
             raise Busy(f"lock {quoted(key)}: {_BEHIND_WAIT}")
 
@@ -120,6 +146,25 @@ async def _lock_async(database: object, key: Key, blocking: bool, timeout: Durat
             await _wait_until_ended(task)
             raise
         task.result()
+
+
+@contextlib.contextmanager
+def _reporting(request: _native.TransactionLock) -> Iterator[None]:
+    """Log the request event when the block ends."""
+    # This starts a thread, which a process that takes no leases does not otherwise need.
+    if request_logger.isEnabledFor(logging.DEBUG):
+        prepare()
+
+    outcome = "cancelled"  # as by `CancelledError` and `KeyboardInterrupt`
+    try:
+        yield
+        outcome = "granted"
+    except Exception as error:
+        outcome = "busy" if isinstance(error, Busy) else "failed"
+        raise
+    finally:
+        request.end(outcome)
+        flush_events(0)
 
 
 @contextlib.contextmanager
@@ -164,6 +209,9 @@ class _Call:
             elapsed = time.monotonic() - self._started
             statements = self._request.next(cell, is_first, is_open, elapsed)
             is_first = False
+            if self._request.is_overdue:
+                prepare()
+                flush_events(0)
 
         # Under a lock that was already held, nothing is out of date, and the changes must stay.
         if not has_changes:
@@ -187,15 +235,25 @@ def _limit(blocking: bool | None, timeout: Duration | None) -> float | None:
     return wait_limit(blocking is None or blocking, seconds("timeout", timeout))
 
 
-def _request(key: Key, limit: float | None, *, is_cancellable: bool) -> _native.TransactionLock:
-    if isinstance(key, (str, bytes)):
-        return _native.TransactionLock(encode("key", key), [], limit, is_cancellable)
+def _request(
+    key: Key, shared: object, limit: float | None, *, is_cancellable: bool
+) -> _native.TransactionLock:
+    # A true value such as "exclusive" would give the weaker lock.
+    if not isinstance(shared, bool):
+        raise TypeError(f"shared must be a bool, not {type(shared).__name__}")
 
+    warns = logger.isEnabledFor(logging.WARNING)
+    if isinstance(key, (str, bytes)):
+        return _native.TransactionLock(encode("key", key), [], shared, limit, is_cancellable, warns)
+    return _native.TransactionLock(None, _numbers(key), shared, limit, is_cancellable, warns)
+
+
+def _numbers(key: object) -> list[int]:
     if isinstance(key, (tuple, list)) and len(key) != 2:
         raise TypeError(f"key must be a pair of ints, but its length is {len(key)}")
 
     numbers = list(key) if isinstance(key, (tuple, list)) else [key]
-    return _native.TransactionLock(None, [_integer(it) for it in numbers], limit, is_cancellable)
+    return [_integer(it) for it in numbers]
 
 
 def _integer(value: object) -> int:
