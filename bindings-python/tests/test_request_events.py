@@ -141,6 +141,22 @@ def test_the_guides_recipe_feeds_prometheus(memory: tenure.Store, recipe: dict[s
     eventually(lambda: value(page(), "lock_held_seconds_count", **labels) == 1)
 
 
+def test_the_recipe_counts_how_jobs_end(memory: tenure.Store, recipe: dict[str, Any]) -> None:
+    now = time.time()
+    job = memory.lock("nightly", period=(now, now + 86_400))
+    with pytest.raises(ZeroDivisionError), job:
+        raise ZeroDivisionError
+    with job:
+        pass
+    with pytest.raises(tenure.AlreadyDone):
+        job.acquire()
+
+    def count(result: str) -> float:
+        return value(recipe["metrics_page"](), "lock_jobs_total", lock="nightly", result=result)
+
+    eventually(lambda: count("failed") == count("done") == count("not_due") == 1)
+
+
 def test_the_recipe_gives_the_same_metrics_as_javascripts(recipe: dict[str, Any]) -> None:
     expected = json.loads(BOTH_RECIPES.read_text())
     for event in expected["events"]:

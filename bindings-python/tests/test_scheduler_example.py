@@ -7,10 +7,12 @@ import contextlib
 import socket
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+import redis
 
 import tenure
 from support import ENDS_WITH_PARENT, TIMEOUT, eventually, free_port, is_free
@@ -59,7 +61,9 @@ class Deployment(contextlib.ExitStack):
     def start_redis(self) -> subprocess.Popen:
         """Start an empty server, always on the same port."""
         command = ["redis-server", "--bind", "127.0.0.1", "--port", str(self.port), "--save", ""]
-        server = self._start(command, cwd=self.folder, stdout=subprocess.PIPE)
+        # Without these, clients wait for one TTL after a restart.
+        command += ["--appendonly", "yes", "--appendfsync", "always"]
+        server = self._start(command, cwd=tempfile.mkdtemp(dir=self.folder), stdout=subprocess.PIPE)
         assert any(b"Ready to accept connections" in line for line in server.stdout)
         return server
 
@@ -138,7 +142,10 @@ def test_sigterm_ends_a_wait_and_releases_the_lock_of_a_running_job_without_reco
     store = deployment.enter_context(tenure.connect(deployment.url))
     holder = deployment.start()
     deployment.next_run()
-    deployment.start().stop()
+    waiter = deployment.start()
+    with redis.Redis("127.0.0.1", deployment.port) as client:
+        eventually(lambda: client.pubsub_channels("*report*"))  # It listens for a wake-up.
+    waiter.stop()
     assert not is_free(store, "report")
 
     holder.stop()

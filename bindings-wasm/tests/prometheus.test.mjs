@@ -35,6 +35,22 @@ test("the guide's recipe feeds Prometheus", async () => {
   await until(async () => (await scrape()).totals["lock_held_seconds_count{lock=order,outcome=released}"] === 1);
 });
 
+test("the recipe counts how jobs end", async () => {
+  const locks = new LockManager(memory(), { onRequestEnd: countRequest });
+  const options = { period: { start: Date.now(), end: Date.now() + 86_400_000 } };
+  const failure = new Error("the job has failed");
+  await assert.rejects(
+    locks.request("nightly", options, () => Promise.reject(failure)),
+    failure,
+  );
+  await locks.request("nightly", options, () => {});
+  await locks.request("nightly", options, () => {});
+
+  for (const result of ["failed", "done", "not_due"]) {
+    await until(async () => (await scrape()).totals[`lock_jobs_total{lock=nightly,result=${result}}`] === 1);
+  }
+});
+
 test("the recipe gives the same metrics as Python's", async () => {
   const expected = JSON.parse(read("tests/system/guide/prometheus-recipes.json"));
   for (const { waited_ms: waitedMs, held_ms: heldMs, ...others } of expected.events) {

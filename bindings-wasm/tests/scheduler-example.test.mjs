@@ -18,6 +18,9 @@ const patience = { timeout: 120_000 };
 const ONE_REQUEST = { PERIOD_SECONDS: "2000000000", RETRY_SECONDS: "3600" };
 const QUICK_RETRIES = { ...ONE_REQUEST, RETRY_SECONDS: "0.05" };
 
+/** Without these settings, clients wait for one TTL after a restart. */
+const DURABLE = { appendonly: "yes", appendfsync: "always" };
+
 /** `runs` gets each run of the job, which lasts until the test calls its `end` with an HTTP status. */
 async function deployment(t, storeUrl, settings) {
   const runs = [];
@@ -83,7 +86,9 @@ test("SIGTERM ends a wait, and releases the lock of a running job without record
   const { runs, start, run } = await deployment(t, redis.url, ONE_REQUEST);
   const holder = await start();
   await run(0);
-  await (await start()).stop();
+  const waiter = await start();
+  await until(() => redis.cli("pubsub", "channels", "*report*")); // It listens for a wake-up.
+  await waiter.stop();
   assert.equal(runs.length, 1);
   assert.equal(await redis.cli("exists", "report"), "1");
 
@@ -119,13 +124,13 @@ test("the scheduler outlasts an outage of the store, at start-up and later", pat
   const { start, run } = await deployment(t, `redis://127.0.0.1:${port}`, QUICK_RETRIES);
   const replica = await start();
   await replica.printed("ECONNREFUSED");
-  const redis = await startRedis({}, port);
+  const redis = await startRedis(DURABLE, port);
   (await run(0)).end(200);
   await replica.printed("report: not due");
 
   // The new server has no record, so the job is due again.
   await redis.stop();
-  await startRedis({}, port);
+  await startRedis(DURABLE, port);
   (await run(1)).end(200);
   await replica.stop();
 });
