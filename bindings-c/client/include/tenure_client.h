@@ -161,6 +161,32 @@
 // For BEGIN: the application has a transaction open on the connection, or around the call.
 #define TENURE_CLIENT_FENCED_ALREADY_OPEN 4
 
+// How long to let a statement go on after the caller has cancelled the call. Interrupting it aborts
+// the transaction, so that is only for a server that does not answer.
+#define TENURE_CLIENT_TRANSACTION_LOCK_GRACE_MS 5000
+
+// Send `text`, which has no placeholders, in the transaction. Await its result even if the caller has
+// cancelled the call, and answer with its first cell, if it has one.
+#define TENURE_CLIENT_TRANSACTION_LOCK_QUERY 1
+
+// An outcome: the transaction holds the lock.
+#define TENURE_CLIENT_TRANSACTION_LOCK_HELD 32
+
+// The outcome after the answer FAILED. Report your client's error, such as that of a deadlock.
+#define TENURE_CLIENT_TRANSACTION_LOCK_OWN_ERROR 33
+
+// The statement has succeeded. This is also the answer with which a call starts.
+#define TENURE_CLIENT_TRANSACTION_LOCK_DONE 0
+
+// The statement has failed.
+#define TENURE_CLIENT_TRANSACTION_LOCK_FAILED 1
+
+// The client knows that the transaction has ended.
+#define TENURE_CLIENT_TRANSACTION_LOCK_ENDED 2
+
+// The client is not for PostgreSQL. The cell names its database.
+#define TENURE_CLIENT_TRANSACTION_LOCK_OTHER_DATABASE 3
+
 // The return value of a function, which is also the kind of an error. The numbers never change;
 // treat one that you do not know like TENURE_CLIENT_OTHER.
 typedef enum {
@@ -269,6 +295,25 @@ typedef struct {
     // Opaque; 0 is no store.
     uint64_t id;
 } tenure_client_store;
+
+// One run of a scheduled job that was due. It comes from another process, and nothing verifies it.
+typedef struct {
+    // The run's fencing token, or 0 if no run is recorded. All other fields are then zero too.
+    uint64_t token;
+    // When the run began, in Unix milliseconds by its own clock.
+    int64_t started_ms;
+    // When it ended, or 0 if it is running or was interrupted.
+    int64_t ended_ms;
+    // "running", "succeeded", "failed", "stopped", or "interrupted" if its end was not recorded. The
+    // text is static.
+    const char *state;
+    // The process id.
+    uint32_t pid;
+    // The host name, followed by a NUL.
+    char host[256];
+    // The label, or "".
+    char label[256];
+} tenure_client_attempt;
 
 // What a store guarantees, as determined when it was connected.
 typedef struct {
@@ -454,6 +499,57 @@ typedef struct {
     const char *const *values;
 } tenure_client_fenced_action;
 
+// The arguments of a call. Start from all zeros.
+typedef struct {
+    // The key, if `number_count` is 0. It is the same lock as on postgres+advisory://.
+    const char *name;
+    // The length of `name`.
+    size_t name_length;
+    // The arguments of pg_advisory_lock(): one number of 64 bits, or two of 32 bits.
+    int64_t numbers[2];
+    // How many of `numbers` are the key: 0, 1 or 2.
+    uint32_t number_count;
+    // Not 0 for a lock that admits other shared holders.
+    uint32_t shared;
+    // Not 0 if the caller may cancel the call, or the client limits the time of a statement. The wait
+    // then has slices of at most the server's deadlock_timeout and 3 s, and others can overtake it.
+    uint32_t is_cancellable;
+    // Not 0 if you set `is_in_transaction` in each answer. Otherwise the first lock of a transaction
+    // takes a second round trip to find that out.
+    uint32_t has_status;
+    // How long to wait, or TENURE_CLIENT_FOREVER. 0 tries once.
+    int64_t timeout_ms;
+    // For later options. Must be zero.
+    uint64_t reserved[4];
+} tenure_client_transaction_lock_request;
+
+// One call that locks a transaction. Use it from one thread at a time.
+typedef struct {
+    // Opaque; 0 is no call.
+    uint64_t id;
+} tenure_client_transaction_lock;
+
+// The result of a statement.
+typedef struct {
+    // DONE, FAILED, ENDED or OTHER_DATABASE. Each can be the first answer.
+    uint32_t kind;
+    // Not 0 if the caller has cancelled the call. It ends as soon as that leaves the transaction usable.
+    uint32_t is_cancelled;
+    // With `has_status`, not 0 if the connection is in a transaction after the statement.
+    uint32_t is_in_transaction;
+    // The first cell, as NUL-terminated text. NULL counts as empty.
+    const char *cell;
+} tenure_client_transaction_lock_answer;
+
+// What to do next.
+typedef struct {
+    // QUERY, HELD or OWN_ERROR.
+    uint32_t kind;
+    // The statement of QUERY, and otherwise "". It is valid until the next step, or until the call is
+    // freed.
+    const char *text;
+} tenure_client_transaction_lock_action;
+
 // An election's leader. All fields are zero if there is none.
 typedef struct {
     // The fencing token of the leadership.
@@ -594,6 +690,13 @@ typedef void (*tenure_client_logger)(void *data, const tenure_client_log_record 
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
+
+// Reads the last run of the scheduled job `name` that was due, like `tenure period show`. Stores other
+// than Redis, PostgreSQL and files return TENURE_CLIENT_UNSUPPORTED.
+tenure_client_status tenure_client_get_last_attempt(tenure_client_store store,
+                                                    const char *name,
+                                                    size_t name_length,
+                                                    tenure_client_attempt *attempt);
 
 // Returns the full message of the last call on this thread that did not return TENURE_CLIENT_OK,
 // or "" if there was none. It contains no secret, and is valid until the next such call on this
@@ -842,6 +945,33 @@ tenure_client_status tenure_client_fenced_wait(tenure_client_fenced fenced, int6
 // Frees a call. If it has no outcome yet, roll its transaction back first.
 tenure_client_status tenure_client_fenced_free(tenure_client_fenced fenced);
 
+// Creates a call that takes an advisory lock in the transaction that you have open on PostgreSQL. The
+// lock ends with that transaction, and needs no store and no tables. Read the data after the call.
+//
+// Call tenure_client_transaction_lock_step() and send each statement, until there is an outcome. Send
+// nothing else on the connection meanwhile. The logger gets a warning after 30 s of waiting, and the
+// event "request ended".
+tenure_client_status tenure_client_transaction_lock_new(const tenure_client_transaction_lock_request *request,
+                                                        tenure_client_transaction_lock *lock);
+
+// Takes the answer to the last action, and writes the next one. The first answer is all zeros. This
+// neither blocks nor does I/O.
+//
+// These statuses are outcomes too:
+//
+// - TENURE_CLIENT_BUSY and TENURE_CLIENT_CANCELLED. The transaction is still usable, unless a
+//   statement has failed.
+// - TENURE_CLIENT_INVALID_ARGUMENT if no transaction is open, and at REPEATABLE READ or SERIALIZABLE,
+//   where the snapshot is older than the lock.
+// - TENURE_CLIENT_UNSAFE_SETTINGS on a standby or on YugabyteDB, and TENURE_CLIENT_UNSUPPORTED on
+//   another database.
+tenure_client_status tenure_client_transaction_lock_step(tenure_client_transaction_lock lock,
+                                                         const tenure_client_transaction_lock_answer *answer,
+                                                         tenure_client_transaction_lock_action *action);
+
+// Frees a call, which does not release the lock. If it has no outcome yet, roll the transaction back.
+tenure_client_status tenure_client_transaction_lock_free(tenure_client_transaction_lock lock);
+
 // Like tenure_client_acquire(), and then publishes `value`, such as this process's address. The
 // holder of the lease is the leader of the election `name`. Release the lease to resign.
 tenure_client_status tenure_client_campaign(tenure_client_store store,
@@ -916,6 +1046,10 @@ tenure_client_status tenure_client_done(tenure_client_lease lease);
 // Reports that the job has returned, for a program that cannot call tenure_client_done() at once. A
 // later warning or loss then does not prevent the record. It does not block.
 tenure_client_status tenure_client_end_job(tenure_client_lease lease);
+
+// Reports that the job has returned because the program told it to stop, as at a shutdown. After the
+// release, its attempt is shown as stopped, and not as failed. It does not block.
+tenure_client_status tenure_client_stop_job(tenure_client_lease lease);
 
 // Stops holding and renewing the lease, leaves it in the store, and writes its ticket: a string with
 // which any process can extend or release it. Free the ticket with free(). It is a secret, so keep it

@@ -4,6 +4,7 @@
 #![allow(clippy::exhaustive_enums, clippy::exhaustive_structs, reason = "C types are exhaustive")]
 #![expect(clippy::missing_safety_doc, reason = "the header states the rules for all pointers")]
 
+mod attempt;
 mod boundary;
 mod callbacks;
 mod causes;
@@ -39,6 +40,8 @@ mod fence;
 
 mod stepper;
 
+mod transaction_lock;
+
 mod election;
 
 mod period;
@@ -55,6 +58,7 @@ mod log;
 
 pub use acquire::*;
 pub use admin::*;
+pub use attempt::*;
 pub use boundary::TENURE_CLIENT_FOREVER;
 pub use canceller::*;
 pub use completion::*;
@@ -72,4 +76,5 @@ pub use status::*;
 pub use stepper::*;
 pub use store::*;
 pub use ticket::*;
+pub use transaction_lock::*;
 pub use version::*;
