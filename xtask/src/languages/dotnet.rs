@@ -5,7 +5,7 @@ use std::{ffi::OsStr, fs, path::Path, process::Command};
 use anyhow::{Result, ensure};
 use tenure_servers::Server;
 
-use super::{newcomer, workplace::WorkFolder};
+use super::{newcomer, postgres_servers, workplace::WorkFolder};
 use crate::{
     c,
     jobs::{Harness, Job, Queues},
@@ -74,12 +74,13 @@ pub(crate) fn driver_steps(report: &mut Report) {
     });
 }
 
-/// Returns the command that runs the tests, and the server that they need.
+/// Returns the command that runs the tests, and the servers that they need.
 fn tests_with_postgres() -> Result<(Command, Vec<Server>)> {
     let (postgres, url) = servers::start("postgres")?;
     let mut tests = built("Tenure.Tests")?;
     tests.env("TENURE_TEST_POSTGRES_URL", url);
-    Ok((tests, vec![postgres]))
+    let servers = postgres_servers::add(postgres, &mut tests)?;
+    Ok((tests, servers))
 }
 
 /// Runs `cargo xtask programs dotnet`.

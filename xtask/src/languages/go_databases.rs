@@ -8,7 +8,10 @@ use std::{ffi::OsString, fs, path::Path, process::Command};
 
 use anyhow::{Context as _, Result};
 
-use super::go_toolchain::{SOURCE, WORK_FOLDER, in_module, module_path, tool};
+use super::{
+    go_toolchain::{SOURCE, WORK_FOLDER, in_module, module_path, tool},
+    postgres_servers,
+};
 use crate::{
     jobs::{Harness, Job, Queues},
     python,
@@ -91,7 +94,11 @@ fn job(drivers: &'static Drivers, adjust: fn(&mut Command) -> Result<()>) -> Job
         let Some(name) = drivers.server else { return Ok((tests, Vec::new())) };
         let (server, url) = servers::start(name)?;
         tests.env("TENURE_STORE", url);
-        Ok((tests, vec![server]))
+        let servers = match name {
+            "postgres" => postgres_servers::add(server, &mut tests)?,
+            _ => vec![server],
+        };
+        Ok((tests, servers))
     });
     job.repeatable(Harness::Go, |_| true)
 }

@@ -6,4 +6,5 @@ pub(crate) mod go;
 mod go_databases;
 pub(crate) mod go_toolchain;
 pub(crate) mod newcomer;
+mod postgres_servers;
 mod workplace;
