@@ -118,17 +118,35 @@ func isInPgxTransaction(db any) bool {
 		return true
 	}
 
-	// A pool's connection leads to a pgx.Conn, and that to a pgconn.PgConn.
-	value := reflect.ValueOf(db)
-	value = resultOr(value.MethodByName("Conn"), value)
-	value = resultOr(value.MethodByName("PgConn"), value)
+	session := pgxSessionOf(db)
+	return session != nil && isInTransaction(session)
+}
 
-	session, isConnection := value.Interface().(interface {
-		IsClosed() bool
-		TxStatus() byte
-	})
+// pgxSession is what is needed of a pgconn.PgConn.
+type pgxSession interface {
+	IsClosed() bool
+	TxStatus() byte
+}
+
+// pgxSessionOf returns the session of a connection or a transaction. It is nil for a pool, and for a
+// wrapper that has no connection.
+func pgxSessionOf(db any) pgxSession {
+	// A transaction or a pool's connection leads to a pgx.Conn, and that to a pgconn.PgConn.
+	value := reflect.ValueOf(db)
+	for _, getter := range []string{"Conn", "PgConn"} {
+		value = resultOr(value.MethodByName(getter), value)
+		if isNil(value.Interface()) {
+			return nil
+		}
+	}
+
+	session, _ := value.Interface().(pgxSession)
+	return session
+}
+
+func isInTransaction(session pgxSession) bool {
 	const idle = 'I'
-	return isConnection && !session.IsClosed() && session.TxStatus() != idle
+	return !session.IsClosed() && session.TxStatus() != idle
 }
 
 // resultOr calls getter if it exists, and otherwise returns fallback.

@@ -1,7 +1,8 @@
-// Package databases tests fenced transactions on real databases, with Debian's drivers.
+// Package databases tests fenced transactions and a transaction's lock on real databases, with Debian's drivers.
 //
 // The folder's name hides it from the module, which has no dependencies. `cargo xtask test go` builds it
-// in GOPATH mode, and starts the server that TENURE_STORE names.
+// in GOPATH mode, and starts the server that TENURE_STORE names. With PostgreSQL, it also starts those of
+// TENURE_TEST_PGBOUNCER_URL and TENURE_TEST_STANDBY_URL.
 package databases
 
 import (
@@ -55,11 +56,24 @@ type session interface {
 type pool interface {
 	session
 	transaction(block) tenure.Transaction
+	begin(context.Context, sql.TxOptions) (openTransaction, error)
 	inUse() int
 	close()
 }
 
-func postgresSource(address *url.URL) string { return address.String() + "?sslmode=disable" }
+// An openTransaction has the driver's own transaction as the client of its session.
+type openTransaction struct {
+	session
+	commit, rollBack func() error
+}
+
+func postgresSource(address *url.URL) string {
+	source := *address
+	options := source.Query()
+	options.Set("sslmode", "disable")
+	source.RawQuery = options.Encode()
+	return source.String()
+}
 
 func mysqlSource(address *url.URL) string {
 	return fmt.Sprintf("%s@tcp(%s)%s?innodb_lock_wait_timeout=77", address.User, address.Host, address.Path)
@@ -112,6 +126,14 @@ func (p sqlPool) transaction(work block) tenure.Transaction {
 	return p.kind(p.db, func(ctx context.Context, tx *sql.Tx) error { return work(ctx, sqlSession{tx}) })
 }
 
+func (p sqlPool) begin(ctx context.Context, options sql.TxOptions) (openTransaction, error) {
+	tx, err := p.db.BeginTx(ctx, &options)
+	if err != nil {
+		return openTransaction{}, err
+	}
+	return openTransaction{sqlSession{tx}, tx.Commit, tx.Rollback}, nil
+}
+
 func (p sqlPool) inUse() int { return p.db.Stats().InUse }
 func (p sqlPool) close()     { _ = p.db.Close() }
 
@@ -151,6 +173,14 @@ func (p pgxPool) transaction(work block) tenure.Transaction {
 	return tenure.Pgx(p.db, func(ctx context.Context, tx pgx.Tx) error { return work(ctx, pgxSession{tx}) })
 }
 
+// begin ignores the options: unlike lib/pq, pgx begins a transaction on a standby without ReadOnly.
+func (p pgxPool) begin(ctx context.Context, _ sql.TxOptions) (openTransaction, error) {
+	tx, err := p.db.Begin(ctx)
+	commit := func() error { return tx.Commit(ctx) }
+	rollBack := func() error { return tx.Rollback(ctx) }
+	return openTransaction{pgxSession{tx}, commit, rollBack}, err
+}
+
 func (p pgxPool) inUse() int { return int(p.db.Stat().AcquiredConns()) }
 func (p pgxPool) close()     { p.db.Close() }
 
@@ -160,6 +190,14 @@ func commitItself(ctx context.Context, tx session) error {
 		return own.client.(pgx.Tx).Commit(ctx)
 	}
 	return tx.(sqlSession).client.(*sql.Tx).Commit()
+}
+
+// lockIn takes a transaction's lock with the function for the driver.
+func lockIn[Key tenure.TransactionKey](ctx context.Context, tx openTransaction, key Key, options ...tenure.Option) error {
+	if own, isPgx := tx.session.(pgxSession); isPgx {
+		return tenure.LockPgxTransaction(ctx, own.client.(pgx.Tx), key, options...)
+	}
+	return tenure.LockTransaction(ctx, tx.session.(sqlSession).client.(*sql.Tx), key, options...)
 }
 
 // leaveRowsOpen reads only the first of many rows.

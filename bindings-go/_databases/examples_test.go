@@ -36,6 +36,20 @@ func TestTheExamplesPayAndCharge(t *testing.T) {
 	}, postgres)
 }
 
+func TestTheExampleDeposits(t *testing.T) {
+	each(t, func(f *fixture) {
+		db, err := sql.Open("postgres", postgresSource(f.address))
+		f.ok(err)
+		defer db.Close()
+		f.execute("CREATE TABLE accounts (id bigint, balance bigint)")
+		f.execute("INSERT INTO accounts VALUES (7, 0)")
+
+		f.ok(inParallel(4, func() error { return example.Deposit(f.ctx, db, 7, 5) })())
+		balance := f.value("SELECT balance FROM accounts")
+		f.require(balance == "20", "the balance is %s", balance)
+	}, postgres)
+}
+
 func TestTheFunctionsInTheReadmeAreTheExamples(t *testing.T) {
 	read := func(file string) string {
 		text, err := os.ReadFile(file)
@@ -44,10 +58,13 @@ func TestTheFunctionsInTheReadmeAreTheExamples(t *testing.T) {
 		}
 		return string(text)
 	}
-	examples := read("../examples/postgres/pay.go") + read("../examples/postgres/service.go")
+	var examples string
+	for _, file := range []string{"deposit.go", "pay.go", "service.go"} {
+		examples += read("../examples/postgres/" + file)
+	}
 
 	functions := strings.Split(read("../README.md"), "```go\nfunc ")[1:]
-	if len(functions) != 2 {
+	if len(functions) != 3 {
 		t.Fatalf("the README has %d functions", len(functions))
 	}
 	for _, rest := range functions {

@@ -44,7 +44,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	tenure.SetLogger(slog.New(slog.NewTextHandler(&logged, nil)))
+	tenure.SetLogger(slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	_ = mysqldriver.SetLogger(log.New(io.Discard, "", 0))
 	// The tests mostly wait, so more of them can run than there are cores.
 	_ = flag.Set("test.parallel", "6")

@@ -1,5 +1,5 @@
 // Package postgres shows fenced transactions in PostgreSQL: under a lock, and in a service that
-// receives tokens. The lock can be in any store.
+// receives tokens. The lock can be in any store. [Deposit] shows a transaction's lock, which needs none.
 //
 // Run [tenure.InitStore] once on the database that has the data, to create the table of fences.
 package postgres
