@@ -1,7 +1,8 @@
 // Runs the tests whose names contain FILTER, or all of them, side by side, and reports in the format of Rust's tests.
 //     Tenure.Tests [FILTER | --exact NAME]
 // It needs redis-server and redis-cli on the PATH, and the path of the `tenure` command in TENURE. The fenced transactions need
-// the variables that Support/Bank.cs and Support/DatabaseTestAttribute.cs read.
+// the variables that Support/Bank.cs and Support/DatabaseTestAttribute.cs read, and a transaction's lock also those in
+// TransactionLocks.cs.
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Reflection;

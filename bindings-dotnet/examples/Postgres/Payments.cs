@@ -46,6 +46,19 @@ public static class Payments
         }
     }
 
+    /// <summary>Like <see cref="PayAsync"/>, with a lock that ends with the transaction. That needs no store and no tables.</summary>
+    public static async Task<long> PayWithoutStoreAsync(DbDataSource database, long order, CancellationToken cancellationToken)
+    {
+        await using var connection = await database.OpenConnectionAsync(cancellationToken);
+        await using var transaction = await connection.BeginTransactionAsync(cancellationToken);
+        await new TransactionLock($"order:{order}").AcquireAsync(transaction, TimeSpan.FromMinutes(1), cancellationToken);
+
+        var rest = await QueryAsync(transaction, "SELECT due - paid FROM orders WHERE id = @p1", order, cancellationToken);
+        await QueryAsync(transaction, "UPDATE orders SET paid = due WHERE id = @p1", order, cancellationToken);
+        await transaction.CommitAsync(cancellationToken);
+        return Convert.ToInt64(rest, CultureInfo.InvariantCulture);
+    }
+
     private static async Task<object?> QueryAsync(DbTransaction transaction, string sql, long order, CancellationToken cancellationToken)
     {
         await using var command = transaction.Connection!.CreateCommand();

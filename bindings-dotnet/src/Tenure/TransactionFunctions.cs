@@ -34,6 +34,21 @@ public sealed class TransactionFunctions<TTransaction>
         this.runQuery = runQuery;
     }
 
+    /// <summary>Returns a transaction that the application has begun, for a <see cref="TransactionLock"/>.</summary>
+    /// <remarks>
+    /// Only <c>runQuery</c> is used. The lock waits in slices, so that the client's command timeout does not end it. It refuses a context
+    /// of EF Core that tracks entities.
+    /// </remarks>
+    /// <param name="transaction">What <c>runQuery</c> receives, such as the context.</param>
+    public OpenTransaction Join(TTransaction transaction)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        return new(kind, FirstCellAsync, transaction);
+
+        async Task<object?> FirstCellAsync(string text, CancellationToken cancellationToken) =>
+            (await runQuery(transaction, text, [], cancellationToken).ConfigureAwait(false))?.FirstOrDefault();
+    }
+
     internal static IClient<TTransaction> Client(TransactionFunctions<TTransaction> database)
     {
         ArgumentNullException.ThrowIfNull(database);

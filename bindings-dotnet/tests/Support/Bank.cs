@@ -32,6 +32,9 @@ internal sealed class Bank(DatabaseKind kind, Sandbox box) : IDisposable
     /// <summary>Further connections, for the test itself.</summary>
     public DbDataSource Other { get; private set; } = null!;
 
+    public static string UrlIn(string variable) =>
+        Environment.GetEnvironmentVariable(variable) ?? throw new AssertionException($"{variable} is not set");
+
     public async Task OpenAsync()
     {
         Store = await LockStore.ConnectAsync($"memory://{Name}");
@@ -82,8 +85,7 @@ internal sealed class Bank(DatabaseKind kind, Sandbox box) : IDisposable
 
     private async Task CreateOnServerAsync()
     {
-        var variable = kind == DatabaseKind.Postgres ? "TENURE_TEST_POSTGRES_URL" : "TENURE_TEST_MYSQL_URL";
-        var server = Environment.GetEnvironmentVariable(variable) ?? throw new AssertionException($"{variable} is not set");
+        var server = UrlIn(kind == DatabaseKind.Postgres ? "TENURE_TEST_POSTGRES_URL" : "TENURE_TEST_MYSQL_URL");
         using (var admin = new Pool(kind, server, size: 1))
             await admin.QueryAsync($"CREATE DATABASE {Name}");
 

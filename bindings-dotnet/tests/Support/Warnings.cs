@@ -2,13 +2,13 @@ using System.Collections.Concurrent;
 
 namespace Tenure.Tests;
 
-/// <summary>Collects the warnings of the process that contain a text.</summary>
+/// <summary>Collects the warnings of the process that contain a text. With a level, it collects the events down to that.</summary>
 internal sealed class Warnings : IDisposable
 {
     private readonly ConcurrentQueue<string> lines = new();
     private readonly IDisposable subscription;
 
-    public Warnings(string text) => subscription = TenureLog.Subscribe(TenureLogLevel.Warning, record =>
+    public Warnings(string text, TenureLogLevel level = TenureLogLevel.Warning) => subscription = TenureLog.Subscribe(level, record =>
     {
         if (record.ToString().Contains(text, StringComparison.Ordinal))
             lines.Enqueue(record.ToString());

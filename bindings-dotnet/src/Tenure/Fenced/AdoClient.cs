@@ -20,21 +20,7 @@ internal sealed class AdoClient(DatabaseKind kind, DbDataSource? source, DbConne
 
     public bool MayRetry => false;
 
-    public bool HasEnded
-    {
-        get
-        {
-            try
-            {
-                return transaction?.Connection is null;
-            }
-            catch (InvalidOperationException)
-            {
-                // Npgsql throws for a transaction that was disposed of.
-                return true;
-            }
-        }
-    }
+    public bool HasEnded => Providers.ConnectionOf(transaction) is null;
 
     public async Task BeginAsync(IsolationLevel level, CancellationToken cancellationToken)
     {

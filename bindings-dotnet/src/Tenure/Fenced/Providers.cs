@@ -38,6 +38,33 @@ internal static class Providers
         return RequireKindOf(connection.GetType());
     }
 
+    public static DatabaseKind? KindOf(Type? type)
+    {
+        for (; type is not null; type = type.BaseType)
+        {
+            foreach (var (part, kind) in TypeNames)
+            {
+                if (type.Name.Contains(part, StringComparison.OrdinalIgnoreCase))
+                    return kind;
+            }
+        }
+        return null;
+    }
+
+    /// <summary>Returns null if the provider tells that the transaction has ended.</summary>
+    public static DbConnection? ConnectionOf(DbTransaction? transaction)
+    {
+        try
+        {
+            return transaction?.Connection;
+        }
+        catch (InvalidOperationException)
+        {
+            // Npgsql throws for a transaction that was disposed of.
+            return null;
+        }
+    }
+
     /// <summary>Returns PostgreSQL's SQLSTATE, MySQL's error number or SQLite's message, or null if the server sent none.</summary>
     public static string? CodeOf(Exception? error, DatabaseKind kind)
     {
@@ -102,17 +129,4 @@ internal static class Providers
     private static DatabaseKind RequireKindOf(Type connection) => KindOf(connection) ?? throw new ArgumentException(
         $"The kind of database behind {connection.Name} is not known. If it is PostgreSQL, MySQL or SQLite, say which, as in " +
         "new FencedDatabase(database, DatabaseKind.Postgres). Fenced transactions work on no other database.");
-
-    private static DatabaseKind? KindOf(Type? type)
-    {
-        for (; type is not null; type = type.BaseType)
-        {
-            foreach (var (part, kind) in TypeNames)
-            {
-                if (type.Name.Contains(part, StringComparison.OrdinalIgnoreCase))
-                    return kind;
-            }
-        }
-        return null;
-    }
 }

@@ -63,6 +63,9 @@ internal static partial class Native
     internal static partial Status tenure_client_end_job(LeaseHandle lease);
 
     [LibraryImport(Name)]
+    internal static partial Status tenure_client_stop_job(LeaseHandle lease);
+
+    [LibraryImport(Name)]
     internal static partial Status tenure_client_confirm(ulong[] leases, nuint count, out nuint lost);
 
     [LibraryImport(Name)]
@@ -147,6 +150,10 @@ internal static partial class Native
     internal static partial Status tenure_client_ticket_name(string ticket, out nint name, out nuint nameLength);
 
     [LibraryImport(Name)]
+    internal static partial Status tenure_client_get_last_attempt(
+        StoreHandle store, byte[] name, nuint nameLength, out NativeAttempt attempt);
+
+    [LibraryImport(Name)]
     internal static partial Status tenure_client_get_status(
         StoreHandle store, byte[] name, nuint nameLength, out NativeReport report);
 
@@ -170,4 +177,13 @@ internal static partial class Native
 
     [LibraryImport(Name)]
     internal static partial Status tenure_client_fenced_free(ulong fenced);
+
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_transaction_lock_new(in NativeLockRequest request, out ulong call);
+
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_transaction_lock_step(ulong call, in NativeLockAnswer answer, out NativeLockAction action);
+
+    [LibraryImport(Name)]
+    internal static partial Status tenure_client_transaction_lock_free(ulong call);
 }
