@@ -26,10 +26,16 @@ func (l *Lease) Release() error { return l.logLoss(l.free()) }
 // In [Store.With], a job whose context was cancelled is only released too, with that context's error.
 func (l *Lease) Done() error { return l.logLoss(l.recordAndFree()) }
 
-func (l *Lease) free() error { return l.finish(l.release, nil) }
+func (l *Lease) free() error {
+	if l.cancellation() != nil {
+		l.stopJob()
+	}
+	return l.finish(l.release, nil)
+}
 
 func (l *Lease) recordAndFree() error {
 	if cancelled := l.cancellation(); cancelled != nil {
+		l.stopJob()
 		return l.finish(l.release, cancelled)
 	}
 	// The lease may be lost while finish waits for a fence's request. It reports an invalid handle.
@@ -37,6 +43,11 @@ func (l *Lease) recordAndFree() error {
 	return l.finish(func(_ *arena, done completion) status {
 		return C.tenure_client_done_async(l.handle, done.callback, done.data)
 	}, nil)
+}
+
+// stopJob makes the job's attempt count as stopped. If the lease has ended, finish reports that.
+func (l *Lease) stopJob() {
+	_ = l.call(func(*arena) status { return C.tenure_client_stop_job(l.handle) })
 }
 
 func (l *Lease) release(_ *arena, done completion) status {

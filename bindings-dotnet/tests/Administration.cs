@@ -21,6 +21,31 @@ internal static class Administration
     }
 
     [Test]
+    private static async Task TheLastAttemptSaysWhoRanAJobAndHowItEnded(Sandbox box)
+    {
+        var start = DateTimeOffset.UnixEpoch.AddDays(1);
+        var job = box.Store.Lock("job", LongTtl with { Label = "bäckup", Schedule = Schedule.Between(start, start.AddDays(1)) });
+        Task<JobAttempt?> Last() => box.Store.GetLastAttemptAsync("job");
+        That(await Last() is null);
+
+        var lease = await job.AcquireAsync(WaitLimit);
+        await Eventually(async () => await Last() is { State: JobState.Running, Ended: null });
+        await lease.ReleaseAsync();
+        var failed = (await Last())!;
+        Equal((JobState.Failed, lease.Token, Environment.ProcessId, "bäckup"), (failed.State, failed.Token, failed.ProcessId, failed.Label));
+        Contains(Environment.MachineName, failed.Host);
+        That(failed.Ended >= failed.Started);
+
+        using var shutdown = new CancellationTokenSource();
+        var stopped = job.RunAsync((_, _) => shutdown.CancelAsync(), WaitLimit, shutdown.Token);
+        await Task.WhenAny(stopped);
+        That(stopped.IsCanceled && await Last() is { State: JobState.Stopped });
+
+        await job.RunAsync((_, _) => Task.CompletedTask, WaitLimit);
+        That(await Last() is { State: JobState.Succeeded });
+    }
+
+    [Test]
     private static async Task AListHasEveryHeldLockWithThePrefix(Sandbox box)
     {
         // Redis needs several pages for this many.

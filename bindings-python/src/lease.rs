@@ -10,7 +10,10 @@ use std::{
 };
 
 use pyo3::{prelude::*, types::PyString};
-use tenure::{Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Released, Token, Watch};
+use tenure::{
+    Due, ErrorKind, Leadership, Lost, MultiGuard, ReadToken, Released, Token, Watch,
+    admin::JobState,
+};
 use tenure_support::locked;
 
 use crate::{
@@ -120,6 +123,12 @@ impl Lease {
     /// Reports that the job has returned, and returns whether it was told to stop.
     fn end_job(&self) -> bool {
         self.watch.end_job()
+    }
+
+    /// Reports that the job has returned, or else was interrupted, for the record of its attempt.
+    fn note_job_ending(&self, has_returned: bool) {
+        let ending = if has_returned { JobState::Succeeded } else { JobState::Stopped };
+        self.watch.note_job_ending(ending);
     }
 
     fn remaining(&self) -> Option<f64> {

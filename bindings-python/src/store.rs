@@ -139,6 +139,14 @@ impl Store {
         Ok(Operation::new(async move { Ok(raw_status(admin::status(&store, &name).await?)) }))
     }
 
+    fn last_attempt(&self, name: &[u8]) -> Result<Operation> {
+        let store = self.0.clone();
+        let name = LockName::new(name)?;
+        Ok(Operation::new(
+            async move { Ok(admin::last_attempt(&store, &name).await?.map(raw_attempt)) },
+        ))
+    }
+
     fn list_page(&self, prefix: &[u8], cursor: Option<&[u8]>) -> Operation {
         let store = self.0.clone();
         let prefix = prefix.to_vec();
@@ -199,6 +207,17 @@ fn raw_status(status: LockStatus) -> (Vec<u8>, bool, Vec<RawGrant>, Vec<String>,
     let grants = status.grants.into_iter().map(raw_grant).collect();
     let writer = status.waiting_writer.map(raw_grant);
     (status.name.as_bytes().to_vec(), status.shared, grants, status.warnings, writer)
+}
+
+/// An attempt's state, token, host, process ID, label, start and end.
+type RawAttempt = (&'static str, u64, String, u32, Option<String>, f64, Option<f64>);
+
+fn raw_attempt(
+    admin::JobAttempt { token, holder, ended, state, .. }: admin::JobAttempt,
+) -> RawAttempt {
+    let started = unix_seconds(holder.since);
+    let ended = ended.map(unix_seconds);
+    (state.as_str(), token.get(), holder.host, holder.pid, holder.label, started, ended)
 }
 
 fn raw_grant(Grant { token, remaining, holder, info, .. }: Grant) -> RawGrant {

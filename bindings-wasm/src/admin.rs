@@ -7,9 +7,9 @@ use alloc::{string::String, vec::Vec};
 
 use tenure_core::{Instant, Nonce, RequestKind, Token};
 use tenure_dialects::{
-    postgres::{admin::LEASES, lease, shared},
+    postgres::{admin::LEASES, attempt::read as read_attempt, lease, shared},
     readers::ReaderList,
-    redis::{Answer, Arg, Ask, Namespace, admin, is_reserved, queue},
+    redis::{Answer, Arg, Ask, Namespace, admin, attempt, is_reserved, queue},
     sql::{AdminStatements, Key, Statement},
 };
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
@@ -52,6 +52,7 @@ js_enum! {
         RecordHolder { key: String, token: Token, record: String },
         DeleteHolders { key: String, first: Token, last: Token },
         Break { key: String, token: Token, shared: bool },
+        Attempt { key: String },
     }
 }
 
@@ -66,6 +67,15 @@ dialect! {
         let key = certain(Namespace::new(keyspace.prefix.as_bytes()).ok()).key_of(lock);
         let key = key.each_ref().map(Arg::as_bytes).concat();
         redis::run(keyspace, admin::status(lock, ReadStatus(&key)), exchange)
+    }
+
+    /// Returns the stored form of a job's last attempt.
+    fn redis_admin_attempt(
+        question: RedisName,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<Bytes, Stop> {
+        let key = redis::related_key(attempt::key_prefix, &question.name);
+        redis::run(&question.keyspace, attempt::read(&key, ReadText), exchange)
     }
 
     /// Breaks the grant that has the token, and returns whether there was one.
@@ -168,7 +178,20 @@ impl AdminStatement {
                 Some(shared::break_reader(of(key)?, *token, ROW_TIMEOUT))
             }
             Self::Break { key, token, shared: false } => LEASES.break_lock(of(key)?, *token).ok(),
+            Self::Attempt { key } => Some(read_attempt(of(key)?)),
         }
+    }
+}
+
+/// Copies a reply, which the dialect only borrows.
+struct ReadText;
+
+impl Ask for ReadText {
+    type Reply = Bytes;
+
+    fn read(&self, answer: Answer<'_>) -> Option<Bytes> {
+        let Answer::Text(text) = answer else { return None };
+        Some(Bytes(text.to_vec()))
     }
 }
 

@@ -1,4 +1,5 @@
-//! The queries for the record that a lease on PostgreSQL gets at its first renewal.
+//! The queries for the record that a lease on PostgreSQL gets at its first renewal, and for a job's
+//! last attempt.
 
 use alloc::{
     string::{String, ToString as _},
@@ -6,7 +7,10 @@ use alloc::{
 };
 
 use tenure_core::Token;
-use tenure_dialects::{postgres::default_record, sql::Key};
+use tenure_dialects::{
+    postgres::{attempt, default_record},
+    sql::Key,
+};
 use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 use crate::js::{
@@ -31,6 +35,14 @@ pub fn postgres_holder_changes(holders: &JsValue) -> Result<JsValue, JsValue> {
     });
     let changes: Vec<_> = changes.collect();
     Ok(default_record::Changes { changes: &changes, owns_connection: false }.to_string().to_js())
+}
+
+/// Returns the query that stores a `PostgresHolder` as the last attempt of a scheduled job.
+#[wasm_bindgen]
+pub fn postgres_attempt(attempt: &JsValue) -> Result<JsValue, JsValue> {
+    let PostgresHolder { name, token, record } = PostgresHolder::from_js(attempt)?;
+    let record = record.as_deref().unwrap_or_default().as_bytes();
+    Ok(attempt::Write { key: Key::of(name.as_bytes()), token, record }.to_string().to_js())
 }
 
 /// Returns the statement that reads a lock's records, or the query that must pass before it.

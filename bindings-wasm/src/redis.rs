@@ -16,7 +16,7 @@ use tenure_core::{
 };
 use tenure_dialects::redis::{
     self as dialect, Answer, Arg, Ask, Command, Conversation, DialectError, Layout, Namespace,
-    Step, admin, fence, leader, permit,
+    Step, admin, attempt, fence, leader, permit,
     queue::{self, Client},
     quorum::{self, Member, Membership},
     reservation,
@@ -99,6 +99,12 @@ js_struct! {
 
 js_struct! {
     struct RedisName: FromJs { keyspace: RedisKeyspace, name: String }
+}
+
+js_struct! {
+    struct RedisAttempt: FromJs {
+        keyspace: RedisKeyspace, name: String, token: Token, record: String
+    }
 }
 
 js_struct! {
@@ -336,6 +342,19 @@ dialect! {
             None => admin::forget(name.as_bytes(), nonce),
         };
         run(&keyspace, started, exchange)
+    }
+}
+
+#[cfg(any(feature = "full", all(feature = "redis", not(feature = "redlock"))))]
+dialect! {
+    /// Stores the last attempt of a scheduled job.
+    fn redis_attempt(
+        question: RedisAttempt,
+        exchange: Exchange<Vec<String>, RedisAnswer>,
+    ) -> Result<bool, Stop> {
+        let RedisAttempt { keyspace, name, token, record } = question;
+        let key = related_key(attempt::key_prefix, &name);
+        run(&keyspace, attempt::write(&key, token, record.as_bytes()), exchange)
     }
 }
 

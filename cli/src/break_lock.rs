@@ -22,6 +22,7 @@ use crate::{
     output::{json_line, print, say, visible},
     secrets, status,
     store::{self, Address},
+    transactions::Transactions,
 };
 
 /// Frees one grant. Exits 77 if no holder has that token.
@@ -46,6 +47,8 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
             let is_unmerged = !unique_tokens && holders.may_be_part_of_permit(it);
             it.read_token == Some(token) || (is_unmerged && it.grant.token == Some(token))
         });
+    // Read before the break, after which the next holder's transaction could be among them.
+    let transactions = Transactions::read(&address, &name).await;
     let outcome = if is_read_token {
         BreakOutcome::NotHeld
     } else {
@@ -64,19 +67,24 @@ pub(crate) async fn main(args: args::Break) -> Result<u8, Failure> {
             "remaining_ms": remaining.flatten().map(millis),
             "holders": Vec::from_iter(holder.map(Holder::fields)),
             "warnings": holders.warnings,
+            "transactions": transactions.objects(),
         });
         print(json_line(&object).as_bytes())?;
         return Ok(if remaining.is_some() { 0 } else { exit::STALE });
     }
     let Some(remaining) = remaining else {
+        for line in transactions.lines() {
+            say(&line);
+        }
         let now = status::with_permits(&store, &name).await.unwrap_or(holders).summary();
         let text =
             format!("no holder has token {token}, so nothing was freed: {:?} is {now}", args.name);
         return Err(Failure::new(exit::STALE, text));
     };
     let from = holder.map_or_else(|| format!("token {token}"), Holder::identity);
-    let freed = visible(format!("freed {:?} from {from}", args.name).as_bytes());
-    print(format!("{freed}\n{}\n", consequence(remaining)).as_bytes())
+    let freed = [format!("freed {:?} from {from}", args.name), consequence(remaining)];
+    let lines = freed.into_iter().chain(transactions.lines_after_break());
+    print(lines.map(|line| visible(line.as_bytes()) + "\n").collect::<String>().as_bytes())
 }
 
 /// Finds the holder that `tenure status` shows with this token.

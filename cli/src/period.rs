@@ -14,7 +14,8 @@ use crate::{
     args::{Job, PeriodCommand},
     duration::humanize,
     exit::{self, Failure},
-    output::{json_line, print, say},
+    last_attempt,
+    output::{json_line, print, say, visible},
     status,
     store::{self, Address},
     timestamp,
@@ -40,21 +41,27 @@ pub(crate) async fn main(command: PeriodCommand) -> Result<u8, Failure> {
 async fn show(job: Job) -> Result<u8, Failure> {
     let name = store::lock_name(&job.name)?;
     let address = Address::of(job.store)?;
-    let record = if address.missing_path().is_some() {
+    let (record, attempt) = if address.missing_path().is_some() {
         // Showing a record must not create the store.
         address.open_existing().await?;
-        Record(None)
+        (Record(None), None)
     } else {
-        Record(admin::period_record(&*open(&address, job.json).await?, &name).await?)
+        let store = open(&address, job.json).await?;
+        let record = Record(admin::period_record(&*store, &name).await?);
+        (record, last_attempt::read(&*store, &name).await)
     };
+
     if job.json {
-        return print(json_line(&record.object(&name, &address)).as_bytes());
+        let mut object = record.object(&name, &address);
+        object["last_attempt"] = attempt.as_ref().map(last_attempt::object).into();
+        return print(json_line(&object).as_bytes());
     }
     if let Some(warning) = store::name_warning(&job.name) {
         say(&warning);
     }
     say(&format!("asked {}", address.described()));
-    print(format!("{}\n", record.text()).as_bytes())
+    let attempt = attempt.map(|it| visible(last_attempt::line(&it).as_bytes()) + "\n");
+    print(format!("{}\n{}", record.text(), attempt.unwrap_or_default()).as_bytes())
 }
 
 async fn reset(job: Job, until: u64) -> Result<u8, Failure> {

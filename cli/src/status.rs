@@ -7,7 +7,10 @@
 
 use std::sync::Arc;
 
-use tenure::{Guarantees, LockName, LockStatus, Role, Sharing, Store, StoreError, Tenancy};
+use serde_json::Value;
+use tenure::{
+    ErrorKind, Guarantees, LockName, LockStatus, Role, Sharing, Store, StoreError, Tenancy,
+};
 
 use crate::{
     args::{self, MAX_LIMIT},
@@ -15,6 +18,7 @@ use crate::{
     holders::{Holders, Mode, read_each},
     output::{json_line, print, say, visible},
     store::{self, Address},
+    transactions::Transactions,
 };
 
 /// A listing can scan the whole store, so one that needs more pages than this is given up.
@@ -24,31 +28,87 @@ const MAX_PAGES: usize = 8;
 pub(crate) async fn main(args: args::Status) -> Result<u8, Failure> {
     let name = store::lock_name(&args.name)?;
     let address = Address::of(args.store)?;
-    let store = address.open_existing().await?;
-    store::warnings::show(&*store, &address, args.json);
-
-    let mut holders = with_permits(&store, &name).await?;
-    if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
-        match semaphore_locks(&store, &name, &holders).await {
-            Ok(locks) => holders.add_obstacles(locks),
-            Err(error) => tracing::debug!(%error, "cannot read the lock's waiters"),
+    let found = match address.connect_existing().await {
+        Ok(store) => {
+            store::warnings::show(&*store, &address, args.json);
+            Found::in_store(&store, &address, &name).await?
         }
-    }
+        Err(error)
+            if error.kind() == ErrorKind::NotInitialised && address.has_transaction_locks() =>
+        {
+            say("the database lacks Tenure's tables, so only a transaction can hold the lock");
+            let transactions = Transactions(address.blocking_backends(&name).await?);
+            Found { transactions, ..Found::default() }
+        }
+        Err(error) => return Err(error.into()),
+    };
 
     if args.json {
-        let mut object = holders.object(&name, &address.to_string());
-        object["scope"] = store.scope().into();
-        print(json_line(&object).as_bytes())?;
+        print(json_line(&found.object(&name, &address)).as_bytes())?;
     } else {
         if let Some(warning) = store::name_warning(&args.name) {
             say(&warning);
         }
         // Scripts compare standard output with `free`.
         say(&format!("asked {}", address.described()));
-        let lines = holders.lines().into_iter().map(|line| visible(line.as_bytes()) + "\n");
+        let lines = found.lines().into_iter().map(|line| visible(line.as_bytes()) + "\n");
         print(lines.collect::<String>().as_bytes())?;
     }
-    Ok(if holders.is_empty() { 0 } else { exit::BUSY })
+    Ok(if found.is_held() { exit::BUSY } else { 0 })
+}
+
+/// Everything that holds one lock, or is in its way.
+#[derive(Default)]
+struct Found {
+    holders: Holders,
+    transactions: Transactions,
+    scope: Option<String>,
+}
+
+impl Found {
+    async fn in_store(
+        store: &Arc<dyn Store>,
+        address: &Address,
+        name: &LockName,
+    ) -> Result<Self, StoreError> {
+        let (holders, transactions) =
+            tokio::join!(with_obstacles(store, name), Transactions::read(address, name));
+        Ok(Self { holders: holders?, transactions, scope: store.scope().map(str::to_owned) })
+    }
+
+    fn is_held(&self) -> bool {
+        !self.holders.is_empty() || self.transactions.hold_lock()
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let mut lines = self.holders.lines();
+        if self.holders.is_empty() && self.transactions.hold_lock() {
+            // That line is `free`.
+            lines.remove(0);
+        }
+        lines.extend(self.transactions.lines());
+        lines
+    }
+
+    fn object(&self, name: &LockName, address: &Address) -> Value {
+        let mut object = self.holders.object(name, &address.to_string());
+        object["held"] = self.is_held().into();
+        object["scope"] = self.scope.clone().into();
+        object["transactions"] = self.transactions.objects();
+        object
+    }
+}
+
+/// Reads all holders of `name`, and what else is in the way of a permit.
+async fn with_obstacles(store: &Arc<dyn Store>, name: &LockName) -> Result<Holders, StoreError> {
+    let mut holders = with_permits(store, name).await?;
+    if holders.all.iter().all(|holder| holder.mode != Mode::Exclusive) {
+        match semaphore_locks(store, name, &holders).await {
+            Ok(locks) => holders.add_obstacles(locks),
+            Err(error) => tracing::debug!(%error, "cannot read the lock's waiters"),
+        }
+    }
+    Ok(holders)
 }
 
 /// Reads all holders of `name`. No limit is stored, so it reads every slot that could be in use.

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use tenure_core::{Nonce, Token};
 
-use crate::{AdminFuture, DefaultRecords, HolderInfo, LockName, LockStatus};
+use crate::{AdminFuture, DefaultRecords, HolderInfo, JobAttempts, LockName, LockStatus};
 
 /// What operators need from a store: who holds a lock, which locks are held, and a way to free one.
 ///
@@ -42,6 +42,12 @@ pub trait Admin: Send + Sync {
     /// Returns where long leases record their holders by default, if they do so in this store.
     #[doc(hidden)]
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        None
+    }
+
+    /// Returns where scheduled jobs keep their last attempts, if they do so in this store.
+    #[doc(hidden)]
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
         None
     }
 }

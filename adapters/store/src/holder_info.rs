@@ -40,8 +40,7 @@ impl HolderInfo {
     /// `tenure:1:host=web-1&pid=7&since=1700000000000&label=nightly%20backup`.
     #[must_use]
     pub fn encode(&self) -> String {
-        let since = self.since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        let since = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
+        let since = unix_millis(self.since);
         let label = self.label.as_deref().map(|label| format!("&label={}", escape(label)));
         let label = label.unwrap_or_default();
         let host = escape(&self.host);
@@ -54,21 +53,32 @@ impl HolderInfo {
     /// anything else.
     #[must_use]
     pub fn decode(stored: &[u8]) -> Option<Self> {
-        let fields = str::from_utf8(stored).ok()?.strip_prefix(PREFIX)?;
-        let field = |name: &str| {
-            let value =
-                fields.split('&').find_map(|it| it.strip_prefix(name)?.strip_prefix('='))?;
-            Some(percent_decode(value.as_bytes()).decode_utf8_lossy().into_owned())
-        };
-        let since = Duration::from_millis(field("since")?.parse().ok()?);
         Some(Self {
-            host: field("host")?,
-            pid: field("pid")?.parse().ok()?,
-            label: field("label"),
-            since: SystemTime::UNIX_EPOCH.checked_add(since)?,
-            detached: field("ticket").is_some(),
+            host: field(stored, "host")?,
+            pid: field(stored, "pid")?.parse().ok()?,
+            label: field(stored, "label"),
+            since: time_field(stored, "since")?,
+            detached: field(stored, "ticket").is_some(),
         })
     }
+}
+
+/// Returns one field of a stored text.
+pub(crate) fn field(stored: &[u8], name: &str) -> Option<String> {
+    let fields = str::from_utf8(stored).ok()?.strip_prefix(PREFIX)?;
+    let value = fields.split('&').find_map(|it| it.strip_prefix(name)?.strip_prefix('='))?;
+    Some(percent_decode(value.as_bytes()).decode_utf8_lossy().into_owned())
+}
+
+/// Returns a field that [`unix_millis`] has written.
+pub(crate) fn time_field(stored: &[u8], name: &str) -> Option<SystemTime> {
+    let millis = field(stored, name)?.parse().ok()?;
+    SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(millis))
+}
+
+pub(crate) fn unix_millis(time: SystemTime) -> u64 {
+    let since_epoch = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Cuts `text` to at most [`HolderInfo::MAX_TEXT`] bytes, between characters, and encodes it.

@@ -4,6 +4,7 @@ mod address;
 mod admin;
 mod admin_future;
 mod admission;
+mod blocking_backend;
 mod call;
 mod clock;
 mod credential_file;
@@ -17,6 +18,7 @@ mod forward;
 mod guarantees;
 mod holder_info;
 mod inspection;
+mod job_attempt;
 mod leaders;
 mod name;
 mod nodes;
@@ -38,6 +40,8 @@ pub use admin::{Admin, BreakOutcome, Page};
 pub use admin_future::AdminFuture;
 #[doc(hidden)]
 pub use admission::Admission;
+#[doc(hidden)]
+pub use blocking_backend::BlockingBackend;
 pub use call::{Answer, Call};
 pub use clock::{Clock, SystemClock};
 pub use credential_file::{CredentialFile, expand_home};
@@ -55,6 +59,9 @@ pub use guarantees::{
 };
 pub use holder_info::HolderInfo;
 pub use inspection::{Grant, Inspection, LockStatus};
+#[doc(hidden)]
+pub use job_attempt::JobAttempts;
+pub use job_attempt::{JobAttempt, JobState};
 pub use leaders::{LeaderFuture, LeaderRecord, Leaders, Proclaiming};
 pub use name::{EmptyName, LockName};
 pub use nodes::{NodeCall, NodeFuture, Nodes};

@@ -1,4 +1,4 @@
-//! Finding out who holds a lock, listing locks, freeing one, and repairing a period's record.
+//! Finding out who holds a lock, listing locks, freeing one, and the records of scheduled jobs.
 //!
 //! What these functions return may be out of date when it arrives. It is for people and monitoring;
 //! never base a locking decision on it. A holder is named if it uses
@@ -8,10 +8,11 @@
 use std::sync::Arc;
 
 use tenure_core::Token;
-pub use tenure_store::BreakOutcome;
 use tenure_store::{
-    Admin, ConnectError, FenceError, Fences, LockName, LockStatus, Store, StoreError, period_fence,
+    Admin, BlockingBackend, ConnectError, FenceError, Fences, LockName, LockStatus, Store,
+    StoreAddress, StoreError, period_fence,
 };
+pub use tenure_store::{BreakOutcome, JobAttempt, JobState};
 
 use crate::{arguments::check_name, client::Client, lock_status, registry};
 
@@ -40,6 +41,28 @@ pub async fn connect(address: impl AsRef<str>) -> Result<Client, ConnectError> {
 /// The store does not answer, or refuses the request.
 pub async fn status(store: &dyn Store, name: &LockName) -> Result<LockStatus, StoreError> {
     lock_status::status(store, name).await
+}
+
+/// Returns the backends that keep the transaction locks or fenced transactions of `name` waiting, if
+/// `address` is that of PostgreSQL. It connects on the caller's runtime, and needs no tables.
+///
+/// # Errors
+///
+/// As for [`connect`].
+#[doc(hidden)]
+#[cfg_attr(
+    not(feature = "postgres"),
+    expect(unused_variables, clippy::unused_async, reason = "no other store has backends")
+)]
+pub async fn blocking_backends(
+    address: &StoreAddress,
+    name: &LockName,
+) -> Result<Vec<BlockingBackend>, ConnectError> {
+    #[cfg(feature = "postgres")]
+    if address.scheme().starts_with("postgres") {
+        return tenure_postgres::blocking_backends(address.expose(), name).await;
+    }
+    Ok(Vec::new())
 }
 
 /// Starts a listing of the held locks whose names start with `prefix`.
@@ -101,6 +124,40 @@ pub async fn period_record(store: &dyn Store, name: &LockName) -> Result<Option<
         Err(FenceError::Store(error)) => Err(error),
         Err(other) => Err(StoreError::unknown(other)),
     }
+}
+
+/// Returns the last run of the scheduled job of the lock `name` that was due, or `None` if none is
+/// recorded. An [anonymous](crate::LockBuilder::anonymous) lock records none.
+///
+/// # Errors
+///
+/// The store does not answer, or refuses the request. The kind is
+/// [`Unsupported`](crate::ErrorKind::Unsupported) on stores other than Redis, PostgreSQL and files.
+pub async fn last_attempt(
+    store: &dyn Store,
+    name: &LockName,
+) -> Result<Option<JobAttempt>, StoreError> {
+    check_name(store, name)?;
+    let refusal =
+        "this store keeps no record of a job's last attempt: use Redis, PostgreSQL or files";
+    let records = admin(store, refusal)?.job_attempts();
+    let records = records.ok_or_else(|| StoreError::unsupported(refusal))?;
+
+    let Some(attempt) = records.read(name).await? else { return Ok(None) };
+    if attempt.state != JobState::Running {
+        return Ok(Some(attempt));
+    }
+    let holders = LockStatus::new(name.clone(), store.inspect(name).await?).grants;
+    if holders.iter().any(|grant| grant.token == Some(attempt.token)) {
+        return Ok(Some(attempt));
+    }
+
+    // The run may have ended, and another begun, since the first read.
+    let mut latest = records.read(name).await?;
+    if let Some(latest) = latest.as_mut().filter(|latest| **latest == attempt) {
+        latest.state = JobState::Interrupted;
+    }
+    Ok(latest)
 }
 
 /// Overwrites the record of the lock `name` with `until`, in Unix seconds, if it is still

@@ -144,6 +144,11 @@ impl LockContext {
         self.options.as_ref().is_none_or(|it| it.identity.is_none() && !it.is_anonymous)
     }
 
+    /// Returns whether the caller has turned off all records of who it is.
+    pub(crate) fn is_anonymous(&self) -> bool {
+        self.options.as_ref().is_some_and(|it| it.identity.is_none() && it.is_anonymous)
+    }
+
     /// Returns the grants of a lease: that of its slot if it is a permit, and that of the name.
     pub(crate) fn grants(&self, nonce: Nonce, token: Token) -> Vec<RecordedGrant> {
         let slot = self.slot().map(|(slot, token)| RecordedGrant {

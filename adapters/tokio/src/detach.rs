@@ -109,7 +109,7 @@ async fn detach(lease: LeaseView) -> Result<Ticket, StoreError> {
     if context.time_limit().is_some() {
         return Err(refused("a lease with a time limit (at_most)"));
     }
-    if lease.has_period() {
+    if lease.job_run().is_some() {
         return Err(refused("a lease with a period"));
     }
 

@@ -23,6 +23,7 @@ mod fenced_lock;
 mod guard;
 mod host;
 mod identify;
+mod job_run;
 mod local_queue;
 mod lock;
 mod lock_request;

@@ -161,11 +161,7 @@ impl Request {
         let acquire = self.locks.begin_with(timeout, wait_warning);
         async move {
             let guard = acquire.await?;
-            if due.is_some() {
-                for lease in &guard.view().0 {
-                    lease.set_has_period();
-                }
-            }
+            let due = due.map(|due| due.under(&guard));
             Ok((guard, due))
         }
     }

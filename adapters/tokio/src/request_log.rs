@@ -32,8 +32,17 @@ pub(crate) enum Ending {
     Lost,
 }
 
+/// How the job of a request with a period has ended.
+#[derive(Clone, Copy)]
+pub(crate) enum JobEnding {
+    Done,
+    Failed,
+    NotDue,
+}
+
 struct State {
     ending: Ending,
+    job: Option<JobEnding>,
     granted: Option<Instant>,
     /// When the first lease stopped being held.
     stopped: Option<Instant>,
@@ -50,7 +59,12 @@ impl RequestLog {
             began: lock.now(),
             lock: Arc::clone(lock),
             generation: Generation::current(),
-            state: Mutex::new(State { ending: Ending::Cancelled, granted: None, stopped: None }),
+            state: Mutex::new(State {
+                ending: Ending::Cancelled,
+                job: None,
+                granted: None,
+                stopped: None,
+            }),
         }))
     }
 
@@ -74,6 +88,11 @@ impl RequestLog {
         state.stopped.get_or_insert(now);
         state.ending = state.ending.max(ending);
     }
+
+    /// Notes how the request's job has ended.
+    pub(crate) fn end_job(&self, ending: JobEnding) {
+        locked(&self.state).job = Some(ending);
+    }
 }
 
 impl Drop for RequestLog {
@@ -83,7 +102,7 @@ impl Drop for RequestLog {
             return;
         }
 
-        let State { ending, granted, stopped } = *locked(&self.state);
+        let State { ending, job, granted, stopped } = *locked(&self.state);
         let stopped = stopped.unwrap_or_else(|| self.lock.now());
         let granted = granted.unwrap_or(stopped);
         tracing::debug!(
@@ -92,6 +111,7 @@ impl Drop for RequestLog {
             outcome = ending.as_str(),
             waited_ms = millis_between(self.began, granted),
             held_ms = millis_between(granted, stopped),
+            job = job.map(JobEnding::as_str),
             "request ended"
         );
     }
@@ -106,6 +126,16 @@ impl Ending {
             Self::Detached => "detached",
             Self::Failed => "failed",
             Self::Lost => "lost",
+        }
+    }
+}
+
+impl JobEnding {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Done => "done",
+            Self::Failed => "failed",
+            Self::NotDue => "not_due",
         }
     }
 }

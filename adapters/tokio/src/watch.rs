@@ -47,6 +47,13 @@ impl Watch {
         self.0.end_job()
     }
 
+    /// Like [`end_job`](Self::end_job), and notes the `ending` for the record of a scheduled job's
+    /// last attempt.
+    #[doc(hidden)]
+    pub fn note_job_ending(&self, ending: tenure_store::JobState) {
+        self.0.note_job_ending(ending);
+    }
+
     /// Waits until a lease is lost. Returns `None` if the guard is released or dropped first.
     pub async fn lost(&self) -> Option<LossReason> {
         self.0.wait_lost().await

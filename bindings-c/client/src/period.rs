@@ -5,7 +5,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use tenure::Period;
+use tenure::{Period, admin::JobState};
 
 use crate::{
     acquire::{acquire, tenure_client_member},
@@ -122,6 +122,18 @@ pub extern "C" fn tenure_client_end_job(lease: tenure_client_lease) -> tenure_cl
     call(|| {
         let lease = handles::get::<Lease>(lease.id)?;
         lease.with(|any| either!(any, guard => guard.as_async().watch().end_job())).map(drop)
+    })
+}
+
+/// Reports that the job has returned because the program told it to stop, as at a shutdown. After the
+/// release, its attempt is shown as stopped, and not as failed. It does not block.
+#[unsafe(no_mangle)]
+pub extern "C" fn tenure_client_stop_job(lease: tenure_client_lease) -> tenure_client_status {
+    call(|| {
+        let lease = handles::get::<Lease>(lease.id)?;
+        let watch = lease.with(|any| either!(any, guard => guard.as_async().watch()))?;
+        watch.note_job_ending(JobState::Stopped);
+        Ok(())
     })
 }
 

@@ -329,13 +329,13 @@ public partial class Lease : IAsyncDisposable, IDisposable
             if (HasEnded)
                 return null;
             causeAtEnd = GetStopCause();
+            cancellation = GetCancellation();
 
             // A warning during the waits below comes after the job.
             if (Period is not null)
-                _ = Native.tenure_client_end_job(handle);
+                _ = cancellation is null ? Native.tenure_client_end_job(handle) : Native.tenure_client_stop_job(handle);
             ended = finished.Task;
             calls = [.. blockingCalls];
-            cancellation = GetCancellation();
         }
         return EndAsync(ending, cancellation, calls, finished);
     }

@@ -178,6 +178,21 @@ public sealed class LockStore : IAsyncDisposable, IDisposable
             cancellationToken);
     }
 
+    /// <summary>
+    /// Reads the last run of a scheduled job that was due, or null if none is recorded. Only Redis, PostgreSQL and files keep it.
+    /// </summary>
+    public Task<JobAttempt?> GetLastAttemptAsync(string name, CancellationToken cancellationToken = default)
+    {
+        var bytes = Arguments.Bytes(name);
+        return Workers.RunAsync(
+            () =>
+            {
+                Outcome.Check(Native.tenure_client_get_last_attempt(Handle, bytes, (nuint)bytes.Length, out var attempt));
+                return attempt.Token == 0 ? null : new JobAttempt(attempt);
+            },
+            cancellationToken);
+    }
+
     /// <summary>Yields the held locks whose names start with the prefix, page by page. A lock can appear twice.</summary>
     public async IAsyncEnumerable<LockStatus> ListAsync(
         string prefix = "", [EnumeratorCancellation] CancellationToken cancellationToken = default)

@@ -32,7 +32,7 @@ from ._fenced_token import fenced
 from ._lease import BaseLease, Leadership, Lease, MultiLease, Permit, ReadLease
 from ._lock import Lock, RwLock
 from ._native import VERSION
-from ._reports import Guarantees, Holder, LockStatus
+from ._reports import Guarantees, Holder, JobAttempt, LockStatus
 from ._store import Store, connect, connect_async, init, init_async, schema
 from ._ticket import Ticket
 from ._transaction_lock import lock_transaction, lock_transaction_async
@@ -53,6 +53,7 @@ __all__ = [
     "Holder",
     "InvalidAddress",
     "InvalidArgument",
+    "JobAttempt",
     "Leader",
     "Leadership",
     "Lease",

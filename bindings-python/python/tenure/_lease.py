@@ -277,7 +277,7 @@ class BaseLease(BlockManager):
         self._block = block
         if frame is not None:
             block.enclose(frame, self._wanted)
-        if self._records_success and not block.is_statement:
+        if not block.is_statement and self._native.period is not None:
             self._handled_at_entry = sys.exc_info()[1]
         if cancels and (task := current_task()):
             self._canceller = Canceller(task, self._native, iterated_generator(frame))
@@ -286,6 +286,7 @@ class BaseLease(BlockManager):
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         try:
+            self._note_block_ending(kind, error)
             if self._records_success and (job := cast(JobLease, self))._has_succeeded(kind, error):
                 return job.done()
             is_harmless = kind is None and self._has_only_fenced()
@@ -304,6 +305,7 @@ class BaseLease(BlockManager):
         try:
             canceller, self._canceller = self._canceller, None
             cancelled_by_loss = canceller is not None and canceller.stop()
+            self._note_block_ending(kind, error)
             if isinstance(error, GeneratorExit) and not can_await_while_closing(error):
                 self._begin_release()
                 return self._report_loss(error)
@@ -315,6 +317,28 @@ class BaseLease(BlockManager):
         except BaseException:
             self._begin_release()
             raise
+
+    def _note_block_ending(
+        self, kind: type[BaseException] | None, error: BaseException | None
+    ) -> None:
+        """Report how a job's block has ended, unless its record or a plain release shows that."""
+        if self._native.period is None:
+            return
+
+        if kind is None:
+            if not self._records_success and self._unreported_error() is None:
+                self._native.note_job_ending(has_returned=True)
+            return
+
+        is_failed_exit = isinstance(error, SystemExit) and error.code not in (0, None)
+        if not issubclass(kind, Exception) and not is_failed_exit:
+            self._native.note_job_ending(has_returned=False)
+
+    def _unreported_error(self) -> BaseException | None:
+        """Return the exception that a `finally: stack.close()` has not passed on to the block."""
+        is_statement = self._block is not None and self._block.is_statement
+        handled = None if is_statement else sys.exc_info()[1]
+        return None if handled is self._handled_at_entry else handled
 
     @contextlib.contextmanager
     def _detaching(self) -> Iterator[Operation[str]]:
@@ -471,10 +495,7 @@ class JobLease(BaseLease):
             self._warn_if_clean_exit(error)
             return False
 
-        # `finally: stack.close()` does not pass the exception on.
-        is_statement = self._block is not None and self._block.is_statement
-        handled = None if is_statement else sys.exc_info()[1]
-        if handled is not None and handled is not self._handled_at_entry:
+        if (handled := self._unreported_error()) is not None:
             self._warn_unrecorded(
                 f"its block was closed while {type(handled).__name__} was being handled; "
                 "if the job has succeeded, call lease.done() first"
@@ -489,6 +510,8 @@ class JobLease(BaseLease):
     def _begin_record(self) -> _Release | None:
         """Begin the record and the release that follows it, if there is a success to record."""
         if not self._records_success or self._released:
+            if not self._released:
+                self._native.note_job_ending(has_returned=True)
             self.check()
             return None
 

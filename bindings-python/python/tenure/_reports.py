@@ -10,7 +10,7 @@ from ._arguments import decode
 from ._time import utc
 
 if TYPE_CHECKING:
-    from ._native import RawGrant, RawStatus
+    from ._native import RawAttempt, RawGrant, RawStatus
 
 
 @dataclass(frozen=True)
@@ -64,6 +64,29 @@ class LockStatus:
     def held(self) -> bool:
         """Whether the lock has a holder."""
         return bool(self.holders)
+
+
+@dataclass(frozen=True)
+class JobAttempt:
+    """One run of a scheduled job that was due, as its process has recorded it."""
+
+    state: str
+    """`running`, `succeeded`, `failed`, `stopped`, or `interrupted` if its end was not recorded."""
+    token: int
+    host: str
+    pid: int
+    label: Optional[str]
+    started: datetime
+    ended: Optional[datetime]
+
+
+def job_attempt(raw: RawAttempt | None) -> JobAttempt | None:
+    """Convert an attempt from the native module."""
+    if raw is None:
+        return None
+    state, token, host, pid, label, started, ended = raw
+    end = None if ended is None else utc(ended)
+    return JobAttempt(state, token, host, pid, label, utc(started), end)
 
 
 def lock_status(raw: RawStatus) -> LockStatus:

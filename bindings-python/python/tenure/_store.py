@@ -20,7 +20,7 @@ from ._lock import Lock, RwLock
 from ._naming import Naming
 from ._period import Time, schedule_of
 from ._process import request, request_async
-from ._reports import Guarantees, LockStatus, lock_status
+from ._reports import Guarantees, JobAttempt, LockStatus, job_attempt, lock_status
 from ._target import Target
 from ._ticket import AnyTicket, loss_is_gone, native_ticket
 from ._wanted import Claim
@@ -307,6 +307,18 @@ class Store:
         """Like `status`, for asyncio."""
         store = await self._connection.get_async()
         return lock_status(await request_async(store.status(encode("name", name))))
+
+    def last_attempt(self, name: Name) -> Optional[JobAttempt]:
+        """Return the last run of the scheduled job `name` that was due, if one is recorded.
+
+        Stores other than Redis, PostgreSQL and files raise `Unsupported`.
+        """
+        return job_attempt(request(self._connection.get().last_attempt(encode("name", name))))
+
+    async def last_attempt_async(self, name: Name) -> Optional[JobAttempt]:
+        """Like `last_attempt`, for asyncio."""
+        store = await self._connection.get_async()
+        return job_attempt(await request_async(store.last_attempt(encode("name", name))))
 
     def list(self, prefix: Name = "") -> Iterator[LockStatus]:
         """Yield the held locks whose names start with `prefix`. A lock may appear twice."""

@@ -12,6 +12,8 @@ export interface Identity {
 /** Operators' requests on one kind of store. Each has a timeout. */
 export interface Backend {
   status(name: string): Promise<LockStatus>;
+  /** Returns the stored form of a job's last attempt, or any other text if there is none. */
+  attempt(name: string): Promise<string>;
   list(prefix: string): AsyncIterable<LockStatus>;
   breakLock(name: string, token: Token): Promise<boolean>;
   record(identity: Identity): Promise<unknown>;

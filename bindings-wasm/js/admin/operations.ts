@@ -9,6 +9,7 @@ import type { Database } from "../stores/postgres/database.js";
 import type { RedisServer } from "../stores/redis/server.js";
 import { type StoreOptions, warner } from "../stores/self-check.js";
 import type { Token } from "../base/vocabulary.js";
+import { type JobAttempt, decodeAttempt } from "./attempt.js";
 import type { Backend } from "./backend.js";
 import type { LockStatus } from "./holder.js";
 import { recording } from "./identify.js";
@@ -45,8 +46,8 @@ export function identify<Given extends Store>(store: Given, options: IdentifyOpt
     },
   };
   // Its leases have a record from the start, and need no second one.
-  const describe = holdersOf(store)?.describe;
-  const holders = describe && { beside: copy.ask, describe };
+  const given = holdersOf(store);
+  const holders = given && { ...given, beside: copy.ask, record: undefined, identity: { label } };
   return { ...copy, holders, sharing: { ...sharing, readers: recorded(sharing.readers), permits } };
 }
 
@@ -63,6 +64,22 @@ export async function status(store: Store, name: string, options?: AdminOptions)
   if (!writer) return found;
   delete writer.token;
   return { ...found, waitingWriter: writer };
+}
+
+/** Returns the last run of the scheduled job `name` that was due, if one is recorded. */
+export async function lastAttempt(store: Store, name: string, options?: AdminOptions): Promise<JobAttempt | undefined> {
+  const backend = backendOf(store, options?.signal);
+  const lock = toLockName(name, store);
+  const stored = await backend.attempt(lock);
+  const attempt = decodeAttempt(stored);
+  if (attempt?.state !== "running") return attempt;
+
+  const { holders } = await backend.status(lock);
+  if (holders.some(({ token }) => token === attempt.token)) return attempt;
+
+  // The run may have ended, and another begun, since the first read.
+  const latest = await backend.attempt(lock);
+  return latest === stored ? { ...attempt, state: "interrupted" } : decodeAttempt(latest);
 }
 
 /**

@@ -81,6 +81,10 @@ export function postgresBackend(database: Database, caller: AbortSignal | undefi
   return {
     status,
     list,
+    async attempt(name) {
+      const [row] = await rows({ kind: "attempt", key: keyOf(name) }).catch(withoutTable);
+      return text(row?.[0]);
+    },
     async breakLock(name, token) {
       // A token never changes its mode, so the inspection only selects the statement.
       const shared = Boolean((await inspect(name))?.shared);
@@ -112,6 +116,11 @@ function endedRuns(recorded: Token[], held: (Token | undefined)[]): [Token, Toke
 /** The table of records may be missing, or closed to this user. */
 function optional(error: unknown): Row[] {
   if (error instanceof StoreError && (error.kind === "not_initialised" || error.kind === "permission")) return [];
+  throw error;
+}
+
+function withoutTable(error: unknown): Row[] {
+  if (error instanceof StoreError && error.kind === "not_initialised") return [];
   throw error;
 }
 

@@ -18,7 +18,7 @@ const HEAD_END = 63;
 const NOT_A_LOCK = /WRONGTYPE|NOPERM.*access|^MOVED/;
 
 export function redisBackend(server: RedisServer, caller: AbortSignal | undefined): Backend {
-  const run: <Name extends "redis_admin_status" | "redis_admin_record" | "redis_admin_break">(
+  const run: <Name extends `redis_admin_${"status" | "record" | "break" | "attempt"}`>(
     operation: Name,
     question: Parameters<typeof server.run<Name>>[1],
   ) => ReturnType<typeof server.run<Name>> = (operation, question) =>
@@ -77,6 +77,7 @@ export function redisBackend(server: RedisServer, caller: AbortSignal | undefine
   return {
     status,
     list,
+    attempt: async (name) => new TextDecoder().decode(await run("redis_admin_attempt", { name })),
     breakLock: (name, token) => run("redis_admin_break", { name, token }),
     record: ({ name, nonce, token, record }) =>
       run("redis_admin_record", { name, nonce, record: `${token} ${record}` }),

@@ -154,9 +154,13 @@ export interface Holders {
   /** The `ask` of the store whose records these are. */
   readonly beside: Store["ask"];
   /** Starts the record of a lease, unless the process has too many. */
-  record?(lease: RenewedLease): HolderRecord | undefined;
+  readonly record: ((lease: RenewedLease) => HolderRecord | undefined) | undefined;
   /** Describes a holder of the lock for a message, if one is recorded. */
   describe(name: string): Promise<string | undefined>;
+  /** Stores the last attempt of a scheduled job, unless a later one is stored. */
+  writeAttempt(name: string, token: Token, record: string, signal: AbortSignal): Promise<unknown>;
+  /** Set for a store from `identify()`, whose holders are recorded whatever their options. */
+  readonly identity?: { readonly label: string | undefined };
 }
 
 /** @internal */

@@ -23,6 +23,8 @@ export class RequestReport {
   lock: string;
   /** What it means if the caller's signal times out. Its wait sets this when that happens. */
   atTimeout: Outcome = "cancelled";
+  /** How the request's job would end now, once it is known whether that is due. */
+  job: RequestEnd["job"];
   readonly #hook: Hook;
   readonly #signal: AbortSignal | undefined;
   readonly #began = clock.now();
@@ -87,7 +89,8 @@ export class RequestReport {
     const heldMs = (now - grantedAt) / 1_000;
 
     const hook = this.#hook;
-    const call = async () => hook({ lock: this.lock, outcome, waitedMs, heldMs });
+    const { lock, job } = this;
+    const call = async () => hook({ lock, outcome, waitedMs, heldMs, ...(job && { job }) });
     call().catch((mistake: unknown) => console.error("tenure: onRequestEnd threw", mistake));
   }
 }

@@ -354,8 +354,11 @@ export class LockManager implements AsyncDisposable {
     if (!period) acquisition.waitsSince = clock.now();
     return acquisition.run(async () => {
       const held = await this.#acquireMembers(members, options, acquisition);
-      const leases = held && new MultiLease(held);
-      return leases && period ? period.begin(leases, acquisition) : leases;
+      if (!held) return null;
+      const leases = new MultiLease(held);
+      if (!period) return leases;
+      const own = held.find(({ name }) => name === members[0]!.name)!;
+      return period.begin(leases, own.exclusive!, acquisition);
     });
   }
 
@@ -383,7 +386,7 @@ export class LockManager implements AsyncDisposable {
     return acquisition.run<HeldLease | LeaseGroup | null>(async () => {
       const parts = (await this.#acquireMembers([member], options, acquisition))?.[0];
       if (!parts) return null;
-      if (isExclusive) return period?.begin(parts.exclusive!, acquisition) ?? parts.exclusive!;
+      if (isExclusive) return period?.begin(parts.exclusive!, parts.exclusive!, acquisition) ?? parts.exclusive!;
       return member.limit === undefined ? new ReadLease(parts) : new Permit(parts);
     });
   }

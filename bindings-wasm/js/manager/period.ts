@@ -1,9 +1,11 @@
 // Runs a job once per period: sends the requests that the core's `PeriodCheck` asks for, and reports its decision.
 import { derivedName } from "../wasm/access.js";
 import type { Acquisition } from "../lease/acquisition.js";
+import { identifies } from "../lease/arguments.js";
+import { AttemptRecord, type JobEnding } from "./attempt-record.js";
 import { clock } from "../runtime/clock.js";
 import { askDirectly } from "../stores/direct-request.js";
-import { abortReason, isPermanent, printable } from "../base/errors.js";
+import { LeaseLostError, abortReason, isPermanent, printable } from "../base/errors.js";
 import type { Bindings } from "../generated/glue.js";
 import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "../generated/types.js";
 import type { HeldLease } from "../lease/held-lease.js";
@@ -12,7 +14,7 @@ import { instance } from "../wasm/module.js";
 import type { RequestOptions } from "../base/options.js";
 import { unlessAborted, warnEachTime } from "../stores/self-check.js";
 import type { Shared } from "../lease/shared.js";
-import type { Store } from "../base/store.js";
+import { type Holders, type Store, holdersOf } from "../base/store.js";
 
 const REPAIR =
   "check the clocks first; then `tenure period show` prints the record, and `tenure period reset` changes it " +
@@ -40,11 +42,15 @@ export class Period {
   readonly #check: NonNullable<ReturnType<Bindings["new_period"]>>;
   readonly #bounds: Turn["period"];
   readonly #raiseFence: NonNullable<Store["raiseFence"]>;
+  /** Set if the job records its attempts. */
+  readonly #holders: Holders | undefined;
   readonly #shared: Shared;
   readonly #name: string;
   readonly #options: RequestOptions;
   /** Set by `begin`. */
   #acquisition!: Acquisition;
+  #attempt: AttemptRecord | undefined;
+  #hasEnded = false;
   /** Set while the success is being recorded, and once it is. */
   #recording: Promise<unknown> | undefined;
   /** The release of a job that was told to stop. */
@@ -75,6 +81,8 @@ export class Period {
     this.#check = check;
     this.#bounds = { start: toDate(start), end: toDate(end) };
     this.#raiseFence = store.raiseFence;
+    const holders = holdersOf(store);
+    this.#holders = holders?.identity || identifies(options, shared.defaults) ? holders : undefined;
     this.#shared = shared;
     this.#name = name;
     this.#options = options;
@@ -88,15 +96,26 @@ export class Period {
 
   /**
    * Returns the turn if the job must run. Otherwise, and if it throws, the lease is released. The acquisition's signal
-   * ends the requests for the record, also those after the job.
+   * ends the requests for the record, also those after the job. `own` is the lease of the job's own lock.
    */
-  async begin<Lease extends Releasable>(lease: Lease, acquisition: Acquisition): Promise<Turn<Lease> | null> {
-    const { signal } = (this.#acquisition = acquisition);
+  async begin<Lease extends Releasable>(
+    lease: Lease,
+    own: HeldLease,
+    acquisition: Acquisition,
+  ): Promise<Turn<Lease> | null> {
+    const { signal, report } = (this.#acquisition = acquisition);
     acquisition.isComplete = true;
     let turn: Turn<Lease> | null = null;
     try {
-      if (!this.#isDue(await this.#drive())) return null;
+      const isDue = this.#isDue(await this.#drive());
+      if (report) report.job = isDue ? "failed" : "not_due";
+      if (!isDue) return null;
+
       lease.check();
+      if (this.#holders) {
+        await this.#startAttempt(lease, new AttemptRecord(this.#holders, own, acquisition));
+        lease.check();
+      }
       if (this.#options.signal) void lease.ended.then(watchForStop(this.#options.signal));
       return (turn = Object.assign(lease, { period: this.#bounds, done: () => this.#done(lease) }));
     } finally {
@@ -104,6 +123,34 @@ export class Period {
       // After an abort, the acquisition waits for it, within a bound.
       if (!signal.aborted) await released;
     }
+  }
+
+  /** Records the start of the run, and makes the lease's release record its end. */
+  #startAttempt(lease: Releasable, attempt: AttemptRecord): Promise<void> {
+    this.#attempt = attempt;
+    const release = lease.release.bind(lease);
+    lease.release = async () => {
+      this.#noteEnding(this.#wasToldToStop(lease) ? "stopped" : "failed");
+      const [, isConfirmed] = await Promise.all([attempt.writeEnding(), release()]);
+      return isConfirmed;
+    };
+    return attempt.start();
+  }
+
+  /** A callback's failure aborts the lease's signal too, which does not count. */
+  #wasToldToStop({ signal }: Releasable): boolean {
+    const isAfterFailure = signal.reason instanceof LeaseLostError && signal.reason.reason === "released";
+    const caller = this.#options.signal;
+    return (signal.aborted && !isAfterFailure) || (caller ? hasStopped(caller) : false);
+  }
+
+  #noteEnding(ending: JobEnding): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+
+    const { report } = this.#acquisition;
+    if (report && ending === "succeeded") report.job = "done";
+    this.#attempt?.noteEnding(ending);
   }
 
   #isDue(step: PeriodStep): boolean {
@@ -125,6 +172,7 @@ export class Period {
     const { atLeast, noRetry, signal } = this.#options;
     const isRecorded = atLeast !== undefined || noRetry;
     const isCancelled = signal ? hasStopped(signal) : false;
+    this.#noteEnding(lease.signal.aborted || isCancelled ? "stopped" : "succeeded");
     if (isRecorded || !this.#check.end_job(lease.signal.aborted || isCancelled)) return this.#record(lease);
     return (this.#stopping ??= lease.release().finally(() => {
       this.#warn(`the job "${printable(this.#name)}" was told to stop, so it is not recorded, and may run again`);
@@ -140,6 +188,8 @@ export class Period {
       this.#recording = undefined;
       throw error;
     } finally {
+      // While the lock is held, so that the attempt is never shown as interrupted.
+      if (this.#attempt) await this.#attempt.writeEnding();
       await lease.release();
     }
     return lease.release();

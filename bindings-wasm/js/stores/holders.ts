@@ -16,6 +16,7 @@ export interface HolderBackend {
   write(grants: readonly Grant[], record: string | undefined, signal: AbortSignal): Promise<unknown>;
   /** Returns the token and the record of each holder that has one. */
   read(name: string, signal: AbortSignal): Promise<string[][]>;
+  writeAttempt: Holders["writeAttempt"];
 }
 
 /** How many leases a process records at a time. */
@@ -43,6 +44,7 @@ export function holdersIn(backend: HolderBackend, beside: Store["ask"]): Holders
     beside,
     record: (lease) => (recordCount < MAX_RECORDS ? new LeaseRecord(records, lease) : undefined),
     describe: async (name) => describe(await askDirectly((signal) => backend.read(name, signal))),
+    writeAttempt: backend.writeAttempt,
   };
 }
 

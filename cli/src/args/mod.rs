@@ -80,9 +80,9 @@ pub(crate) enum Command {
     /// Show who holds a lock
     ///
     /// Prints `free`, or a line for each holder with its host, process ID, label, token and start time.
-    /// The store that was asked is shown on standard error. Exits 0 if the lock is free and 75 if it is
-    /// held. The answer may be out of date when it arrives: to act on a free lock, use `tenure run
-    /// --no-wait`.
+    /// On PostgreSQL, a transaction that holds the lock or blocks its fence gets a line too. The store
+    /// that was asked is shown on standard error. Exits 0 if the lock is free and 75 if it is held. The
+    /// answer may be out of date when it arrives: to act on a free lock, use `tenure run --no-wait`.
     Status(Status),
     /// List the locks that are held
     ///

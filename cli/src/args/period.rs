@@ -9,10 +9,11 @@ use crate::{notes, timestamp};
 
 #[derive(Subcommand)]
 pub(crate) enum PeriodCommand {
-    /// Show until when a job is recorded as done
+    /// Show until when a job is recorded as done, and its last attempt
     ///
-    /// Prints `done until` and the time in UTC, or `no record`, and exits 0 in both cases. The store that
-    /// was asked is shown on standard error. It does not take the lock, but needs the permissions of
+    /// Prints `done until` and the time in UTC, or `no record`, and exits 0 in both cases. On Redis,
+    /// PostgreSQL and files, a second line says who last ran the job, when, and how that ended. The store
+    /// that was asked is shown on standard error. It does not take the lock, but needs the permissions of
     /// `tenure run`: it asks with a write that changes no record, so that no replica can answer.
     Show(Job),
     /// Overwrite the record of a job

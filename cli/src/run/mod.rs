@@ -28,7 +28,7 @@ pub(crate) use wire::Leftovers;
 use std::fs::OpenOptions;
 
 use nix::unistd::{dup2_stdin, dup2_stdout};
-use tenure::{Due, MultiGuard};
+use tenure::{Due, MultiGuard, admin::JobState};
 
 use self::{schedule::Schedule, supervision::Work};
 use crate::{args, exit::Failure, pod, state, store::Address, timestamp};
@@ -92,10 +92,15 @@ async fn run_if_due(
     let (ending, work) =
         holder.hold(guard, command, variables, leftovers, quiet_standard_streams).await?;
     if let Some((schedule, due)) = &period {
+        let failed_by_itself =
+            matches!(ending, Ending::Exited(_)) && holder.stop_signal().is_none();
+        if work == Work::CutShort && !schedule.counts_failures {
+            holder.report().cut_short();
+        }
         match work {
             Work::Done => holder.record(due).await,
-            Work::CutShort if !schedule.counts_failures => holder.report().cut_short(),
-            Work::CutShort | Work::Failed => {}
+            Work::Failed if failed_by_itself => due.abandon(JobState::Failed).await,
+            Work::Failed | Work::CutShort => due.abandon(JobState::Stopped).await,
         }
     }
     Ok(holder.code_after(ending))

@@ -9,7 +9,7 @@ use std::{
 };
 
 use nix::unistd::{AccessFlags, access};
-use tenure::{Client, ConnectError, Store, StoreAddress};
+use tenure::{Client, ConnectError, LockName, Store, StoreAddress, store::BlockingBackend};
 
 use crate::{args::StoreArgs, exit::Failure, home, secrets, state};
 
@@ -127,6 +127,19 @@ impl Address {
             return self.connect().await;
         }
         self.connected(tenure::admin::connect(self.expose())).await
+    }
+
+    /// Returns the backends of PostgreSQL that block `name`. Other stores have none.
+    pub(crate) async fn blocking_backends(
+        &self,
+        name: &LockName,
+    ) -> Result<Vec<BlockingBackend>, ConnectError> {
+        tenure::admin::blocking_backends(&self.clean, name).await
+    }
+
+    /// Returns whether a transaction's lock can be taken here, which needs no `tenure init`.
+    pub(crate) fn has_transaction_locks(&self) -> bool {
+        self.clean.scheme() == "postgres"
     }
 
     /// Fails if root would create the store in another user's home.

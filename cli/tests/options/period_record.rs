@@ -19,7 +19,8 @@ fn a_finished_period_is_repeated_by_hand() {
         || succeeds(&home, "tenure run --once-per 1d --due 2020-03-01T00:00:00Z job echo ran");
     assert_eq!([run(), run()], ["ran\n", ""]);
     let shown = succeeds(&home, "tenure period show job");
-    assert!(shown.starts_with("done until 2020-03-02T00:00:00Z (") && shown.ends_with(" ago)\n"));
+    assert!(shown.starts_with("done until 2020-03-02T00:00:00Z ("), "{shown}");
+    assert!(shown.contains(" ago)\nlast attempt: succeeded, pid "), "{shown}");
 
     // After a reset to the period's start, the job runs once more.
     let reset = succeeds(&home, "tenure period reset job --until 2020-03-01T00:00:00Z");
@@ -66,8 +67,10 @@ fn a_missing_record_is_shown_created_and_cleared() {
     let cleared = succeeds(&home, "tenure period reset job --until @0");
     assert!(cleared.ends_with("\nnow: no record\n"), "{cleared}");
     let shown = &home.objects(&["period", "show", "--json", "job"])[0];
-    let expected =
-        json!({ "name": "job", "store": shown["store"], "until": null, "until_unix": null });
+    let expected = json!({
+        "name": "job", "store": shown["store"], "until": null, "until_unix": null,
+        "last_attempt": null,
+    });
     assert_eq!(*shown, expected);
 }
 

@@ -266,9 +266,11 @@ fn a_short_wait_also_limits_the_check() {
     let home = Home::new();
     assert!(ran(&home, "--once-per 1d --due @1600000000", 0));
     let files = fs::read_dir(home.folder.path().join("tenure/locks")).unwrap();
+    let is_records_guard =
+        |name: &str| name.starts_with("job_done~") && name.ends_with(".fence.guard");
     let guard =
-        files.map(|it| it.unwrap().path()).find(|it| it.extension() == Some("guard".as_ref()));
-    let guard = fs::File::open(guard.unwrap()).unwrap();
+        files.map(Result::unwrap).find(|it| is_records_guard(it.file_name().to_str().unwrap()));
+    let guard = fs::File::open(guard.unwrap().path()).unwrap();
     guard.lock().unwrap();
     let line = "run --once-per 1d --ttl 1h --wait 0.9s job true";
     let mut run = home.start(line.split(' '));

@@ -10,7 +10,7 @@
 //! | `tenure_v1_lease` | lease: its last token, holder and expiry, and its [readers](shared) |
 //! | `tenure_v1_fence` | fenced resource: the highest token seen |
 //! | `tenure_v1_leader` | election: the leader's value |
-//! | `tenure_v1_holder` | grant whose holder has [identified](admin) itself |
+//! | `tenure_v1_holder` | grant whose holder has [identified](admin) itself, and scheduled job: its last attempt |
 //!
 //! The row of `tenure_v1_lease` whose key is 32 zero bytes is the *floor*, which [`prune`]
 //! maintains. Its token is the lowest first token of any name that has no row. A row named
@@ -74,6 +74,8 @@
 
 pub mod admin;
 pub mod advisory;
+#[doc(hidden)]
+pub mod attempt;
 pub mod batches;
 #[doc(hidden)]
 pub mod default_record;

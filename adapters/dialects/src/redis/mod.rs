@@ -51,6 +51,8 @@
 
 pub mod admin;
 #[doc(hidden)]
+pub mod attempt;
+#[doc(hidden)]
 pub mod batch;
 pub mod client;
 mod command;

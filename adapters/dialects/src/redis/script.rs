@@ -221,6 +221,10 @@ impl Script {
         "051c2a5ebab0251a4dca273b134bd57757b2a1f1"
     );
 
+    /// Reads or replaces the last attempt of a scheduled job.
+    pub(super) const ATTEMPT: Self =
+        script!(include_str!("attempt.lua"), "58cfb42338c6991b97a692044bac94513502a7b4");
+
     /// Compares the server's `run_id` with the key `KEYS[1]`, and with the first 16 digits of the one that
     /// the client knew, `ARGV[1]`. See [`restart`](super::restart).
     ///
@@ -300,7 +304,7 @@ mod tests {
     #[test]
     fn every_hash_matches_its_source() {
         for Script { source, sha1 } in
-            Script::ALL.into_iter().chain([Script::PAGE, Script::PLAIN_WAITER])
+            Script::ALL.into_iter().chain([Script::ATTEMPT, Script::PAGE, Script::PLAIN_WAITER])
         {
             assert_eq!(sha1, sha1_smol::Sha1::from(source).digest().to_string(), "of {source}");
         }

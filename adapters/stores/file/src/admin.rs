@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, future, sync::Arc};
 
 use tenure_core::{Nonce, Token};
 use tenure_store::{
-    Admin, AdminFuture, BreakOutcome, HolderInfo, Inspection, LockName, LockStatus, Page,
-    StoreError,
+    Admin, AdminFuture, BreakOutcome, HolderInfo, Inspection, JobAttempts, LockName, LockStatus,
+    Page, StoreError,
 };
 
 use crate::{
@@ -67,6 +67,10 @@ impl Admin for FileStore {
             "a file lock cannot be broken, because it lasts while a process has the file open: end \
              the process that `tenure status` names, and do not delete the file",
         ))))
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
+        Some(self)
     }
 }
 

@@ -1,6 +1,9 @@
 //! Opens a store: checks its folder, and determines its guarantees.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::Path,
+    sync::{Arc, Mutex},
+};
 
 use tenure_store::{
     ConnectError, Failover, Fairness, Fencing, Finding, Guarantees, Sharing, Tenancy,
@@ -93,8 +96,17 @@ impl FileStoreBuilder {
         let monitor = Monitor::new(path.clone(), Arc::clone(&holdings));
         let seen = SeenTokens::default();
         let read_only = self.read_only;
-        let inner =
-            Inner { folder: path, read_only, host, scope, guarantees, holdings, monitor, seen };
+        let inner = Inner {
+            folder: path,
+            read_only,
+            host,
+            scope,
+            guarantees,
+            holdings,
+            monitor,
+            seen,
+            attempt_write: Mutex::default(),
+        };
         Ok(FileStore { inner: Arc::new(inner), workers: Arc::default(), mode: Mode::Exclusive })
     }
 

@@ -78,6 +78,11 @@ impl FileName {
         format!("{}~leader", self.stem)
     }
 
+    /// Returns the name of the last attempt of the lock's scheduled job.
+    pub(crate) fn attempt(&self) -> String {
+        format!("{}~attempt", self.stem)
+    }
+
     /// Returns the name of the file that a reader locks while it draws a token.
     pub(crate) fn readers_guard(&self) -> String {
         format!("{}~readers", self.stem)

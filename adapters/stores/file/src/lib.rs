@@ -13,6 +13,7 @@ mod file_name;
 mod folder;
 mod guard;
 mod holdings;
+mod job_attempts;
 mod leaders;
 mod lock_file;
 mod medium;

@@ -1,6 +1,10 @@
 //! The blocking operations on lock files, which the store runs on its worker threads.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use tenure_core::{Promise, Reply, Token};
 use tenure_store::{Guarantees, HolderInfo, Inspection, LockName, Notices, StoreError};
@@ -41,6 +45,8 @@ pub(crate) struct Inner {
     pub(crate) holdings: Arc<Holdings>,
     pub(crate) monitor: Arc<Monitor>,
     pub(crate) seen: SeenTokens,
+    /// Held while a job's attempt is written.
+    pub(crate) attempt_write: Mutex<()>,
 }
 
 impl Drop for Inner {

@@ -4,6 +4,7 @@ mod address;
 mod advisory;
 mod announced_pid;
 mod backend_info;
+mod blocking_backends;
 mod converse;
 mod environment;
 mod errors;
@@ -30,6 +31,8 @@ mod transaction;
 mod transaction_lock;
 
 pub use advisory::PostgresAdvisoryStore;
+#[doc(hidden)]
+pub use blocking_backends::blocking_backends;
 #[doc(hidden)]
 pub use fenced::FencedLease;
 pub use fenced::{Fenced, FencedError, build_fenced, fenced};

@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use tenure_core::{Nonce, Token};
 use tenure_dialects::redis::admin;
 use tenure_store::{
-    Admin, AdminFuture, BreakOutcome, DefaultRecords, HolderInfo, LockName, LockStatus, Page,
-    StoreError,
+    Admin, AdminFuture, BreakOutcome, DefaultRecords, HolderInfo, JobAttempts, LockName,
+    LockStatus, Page, StoreError,
 };
 
 use crate::{client::Client, conversation::Route as _, queue, scan, server::Server};
@@ -43,6 +43,10 @@ impl Admin for Client {
     }
 
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        Some(self)
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
         Some(self)
     }
 }

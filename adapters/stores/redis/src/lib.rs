@@ -14,6 +14,7 @@ mod fence;
 mod framing;
 mod holders;
 mod io_task;
+mod job_attempts;
 mod key_options;
 mod leaders;
 mod nodes;

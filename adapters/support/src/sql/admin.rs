@@ -11,8 +11,8 @@ use tenure_dialects::{
     sql::{AdminStatements, DialectError, Key, Statement},
 };
 use tenure_store::{
-    BreakOutcome, ErrorKind, Grant, HolderInfo, Inspection, LockName, LockStatus, Page, Store,
-    StoreError,
+    BreakOutcome, ErrorKind, Grant, HolderInfo, Inspection, JobAttempt, LockName, LockStatus, Page,
+    Store, StoreError,
 };
 
 use super::{
@@ -217,6 +217,23 @@ async fn holders(
         Ok(_) | Err(_) => None,
     };
     Ok(rows.into_iter().filter_map(read).collect())
+}
+
+/// Returns the attempt that `statement` selects. Without the table there is none.
+///
+/// # Errors
+///
+/// The statement failed.
+#[doc(hidden)]
+pub async fn job_attempt(
+    backend: &impl Tables,
+    statement: Statement<'_>,
+) -> Result<Option<JobAttempt>, StoreError> {
+    let rows = match rows(backend, statement).await {
+        Err(error) if error.kind() == ErrorKind::NotInitialised => return Ok(None),
+        rows => rows?,
+    };
+    Ok(rows.first().and_then(|row| JobAttempt::decode_with_token(row.first()?.cell().text()?)))
 }
 
 async fn rows(backend: &impl Tables, statement: Statement<'_>) -> Result<Rows, StoreError> {

@@ -11,8 +11,8 @@ use tenure_dialects::{
 };
 use tenure_store::{
     Admin, AdminFuture, Answer, BreakOutcome, Call, DefaultRecords, Executing, Fences, Guarantees,
-    HolderInfo, Inspecting, Inspection, Leaders, LockName, LockStatus, Notices, Page, Permits,
-    Profile, Pruner, Renewals, Sharing, Store, StoreError, TicketScope, Tickets,
+    HolderInfo, Inspecting, Inspection, JobAttempts, Leaders, LockName, LockStatus, Notices, Page,
+    Permits, Profile, Pruner, Renewals, Sharing, Store, StoreError, TicketScope, Tickets,
 };
 
 use super::{
@@ -70,6 +70,12 @@ pub trait LeaseBackend: Tables {
     /// Returns where long leases record their holders by default, if they do.
     #[doc(hidden)]
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        None
+    }
+
+    /// Returns where scheduled jobs keep their last attempts, if they do.
+    #[doc(hidden)]
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
         None
     }
 
@@ -268,6 +274,10 @@ impl<B: LeaseBackend> Admin for LeaseStore<B> {
 
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
         self.backend().default_records()
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
+        self.backend().job_attempts()
     }
 }
 

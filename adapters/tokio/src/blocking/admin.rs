@@ -3,7 +3,7 @@
 use std::{iter, vec};
 
 use tenure_core::Token;
-use tenure_store::{BreakOutcome, LockName, LockStatus, StoreError};
+use tenure_store::{BreakOutcome, JobAttempt, LockName, LockStatus, StoreError};
 
 use super::pending;
 use crate::{admin, client::Client};
@@ -15,6 +15,15 @@ use crate::{admin, client::Client};
 /// The same as [`tenure::admin::status`](admin::status).
 pub fn status(store: &Client, name: &LockName) -> Result<LockStatus, StoreError> {
     pending::wait(admin::status(store, name))?
+}
+
+/// Returns the last run of the scheduled job of the lock `name` that was due, if one is recorded.
+///
+/// # Errors
+///
+/// The same as [`tenure::admin::last_attempt`](admin::last_attempt).
+pub fn last_attempt(store: &Client, name: &LockName) -> Result<Option<JobAttempt>, StoreError> {
+    pending::wait(admin::last_attempt(store, name))?
 }
 
 /// Returns the held locks whose names start with `prefix`, reading one page at a time. The iterator

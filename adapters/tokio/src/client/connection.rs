@@ -32,6 +32,7 @@ pub(super) struct Description {
     pub(super) has_pruner: bool,
     pub(super) has_admin: bool,
     pub(super) has_default_records: bool,
+    pub(super) has_job_attempts: bool,
     pub(super) has_permits: bool,
     pub(super) ticket_scope: Option<TicketScope>,
     /// The description of the store's shared view, if it has one.
@@ -111,6 +112,7 @@ impl Description {
             has_pruner: store.pruner().is_some(),
             has_admin: store.admin().is_some(),
             has_default_records: store.admin().and_then(Admin::default_records).is_some(),
+            has_job_attempts: store.admin().and_then(Admin::job_attempts).is_some(),
             has_permits: store.permits().is_some(),
             ticket_scope: store.tickets().map(|tickets| tickets.ticket_scope().clone()),
             shared: None,

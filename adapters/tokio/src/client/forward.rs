@@ -10,9 +10,10 @@ use std::{fmt, sync::Arc, time::Duration};
 use tenure_core::{Leader, Nonce, PermitRequest, ReadToken, Token};
 use tenure_store::{
     Admin, AdminFuture, Admitting, BreakOutcome, Call, DefaultRecords, Executing, Fences,
-    Guarantees, HolderInfo, HolderRecord, Inspecting, LeaderFuture, Leaders, LockName, LockStatus,
-    NodeCall, NodeFuture, Nodes, Page, PermitFuture, Permits, Proclaiming, Profile, Pruner,
-    Pruning, RecordedGrant, Renewal, Renewals, Renewing, Store, StoreError, forward_store,
+    Guarantees, HolderInfo, HolderRecord, Inspecting, JobAttempt, JobAttempts, LeaderFuture,
+    Leaders, LockName, LockStatus, NodeCall, NodeFuture, Nodes, Page, PermitFuture, Permits,
+    Proclaiming, Profile, Pruner, Pruning, RecordedGrant, Renewal, Renewals, Renewing, Store,
+    StoreError, forward_store,
 };
 
 use super::connection::Connection;
@@ -306,6 +307,27 @@ impl Admin for Connection {
 
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
         self.description.has_default_records.then_some(self as _)
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
+        self.description.has_job_attempts.then_some(self as _)
+    }
+}
+
+impl JobAttempts for Connection {
+    fn write<'a>(&'a self, lock: &'a LockName, attempt: &'a JobAttempt) -> AdminFuture<'a, ()> {
+        let lock = lock.clone();
+        let attempt = attempt.clone();
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin().and_then(Admin::job_attempts))?.write(&lock, &attempt).await
+        }))
+    }
+
+    fn read<'a>(&'a self, lock: &'a LockName) -> AdminFuture<'a, Option<JobAttempt>> {
+        let lock = lock.clone();
+        Box::pin(self.run(None, |store| async move {
+            supported(store.admin().and_then(Admin::job_attempts))?.read(&lock).await
+        }))
     }
 }
 

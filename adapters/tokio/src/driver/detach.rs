@@ -23,13 +23,4 @@ impl LeaseView {
             notified.await;
         }
     }
-
-    /// Records that the lease is held for a job with a period.
-    pub(crate) fn set_has_period(&self) {
-        self.with_engine(|engine| engine.has_period = true);
-    }
-
-    pub(crate) fn has_period(&self) -> bool {
-        self.with_engine(|engine| engine.has_period).unwrap_or_default()
-    }
 }

@@ -188,9 +188,15 @@ impl Driver {
 
         async move {
             poll_fn(|cx| self.poll(cx, goal)).await;
-            self.view
-                .with_engine(|engine| engine.release_outcome())
-                .unwrap_or(Released::UNCONFIRMED)
+            let (released, job_run) = self
+                .view
+                .with_engine(|it| (it.release_outcome(), it.publisher().job_run().cloned()))
+                .unwrap_or((Released::UNCONFIRMED, None));
+            if let Some(run) = job_run {
+                // Boxed, or every release's future would have its size.
+                Box::pin(run.written()).await;
+            }
+            released
         }
     }
 

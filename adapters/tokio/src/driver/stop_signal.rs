@@ -3,13 +3,14 @@
 //! A scheduled job is not recorded as done if it was told to stop before it ended. So the guards
 //! report to each lease when its job starts, continues and ends.
 
-use std::{mem, slice};
+use std::{mem, slice, sync::Arc};
 
-use tenure_core::JobInput;
+use tenure_core::{JobInput, Token};
+use tenure_store::JobState;
 use tokio_util::sync::CancellationToken;
 
 use super::{group::GroupView, view::LeaseView};
-use crate::process::thread;
+use crate::{context::LockContext, job_run::JobRun, process::thread};
 
 impl LeaseView {
     pub(crate) fn cancellation_token(&self) -> CancellationToken {
@@ -72,6 +73,23 @@ impl GroupView {
     /// See [`should_stop`].
     pub(crate) fn should_stop(&self) -> bool {
         should_stop(&self.0)
+    }
+
+    /// Makes these the leases of a scheduled job, whose own lock is `lock` and has `token`.
+    pub(crate) fn begin_job_run(&self, lock: Arc<LockContext>, token: Token) -> Arc<JobRun> {
+        let request_of = |lease: &LeaseView| lease.with_engine(|it| it.publisher().request())?;
+        let run = JobRun::new(lock, token, self.0.iter().find_map(request_of));
+        for lease in &self.0 {
+            lease.with_engine(|engine| engine.publisher().set_job_run(Arc::clone(&run)));
+        }
+        run
+    }
+
+    /// Notes how the scheduled job has ended, if there is one. A stop signal rules out a success.
+    pub(crate) fn note_job_ending(&self, ending: JobState) {
+        if let Some(run) = self.0.first().and_then(LeaseView::job_run) {
+            run.note_ending(if self.end_job() { JobState::Stopped } else { ending });
+        }
     }
 
     /// Reports the job's end, and returns whether it was told to stop.

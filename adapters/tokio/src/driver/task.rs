@@ -109,6 +109,9 @@ impl LeaseTask {
     /// Stops holding or waiting, and returns whether the engine needs more steps.
     pub(super) fn give_up(&self) -> bool {
         let mut state = self.lock();
+        if let Some(run) = state.engine.publisher().job_run() {
+            run.end();
+        }
         if state.engine.is_finished() {
             return false;
         }

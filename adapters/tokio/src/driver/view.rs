@@ -17,6 +17,7 @@ use crate::{
     context::LockContext,
     engine::{Engine, Usage},
     error::AcquireError,
+    job_run::JobRun,
     request_log::{Ending, RequestLog},
     sleep::capped,
     status::{Status, Stopping, TokenWentBack},
@@ -123,6 +124,11 @@ impl LeaseView {
     /// Makes the lease's request count as failed, although the lease was granted.
     pub(crate) fn fail_request(&self) {
         self.with_engine(|engine| engine.publisher().note_ending(Ending::Failed));
+    }
+
+    /// Returns the run of the scheduled job for which the lease is held, if any.
+    pub(crate) fn job_run(&self) -> Option<Arc<JobRun>> {
+        self.with_engine(|engine| engine.publisher().job_run().cloned())?
     }
 
     pub(crate) fn demand(&self) -> Demand {

@@ -62,8 +62,6 @@ pub(crate) struct Engine {
     is_attempt: bool,
     /// Whether a detach waits for a renewal.
     detaching: bool,
-    /// Whether the lease is held for a job with a period, and so cannot be detached.
-    pub(crate) has_period: bool,
     pub(crate) demand: Demand,
     usage: Usage,
     announced: Announced,
@@ -180,7 +178,6 @@ impl Engine {
             alarm: Instant::NEVER,
             is_attempt: false,
             detaching: false,
-            has_period: false,
             demand: Demand::Alone,
             usage: Usage::Acquiring,
             announced: Announced::Never,

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     default_record::DefaultRecord,
+    job_run::JobRun,
     request_log::{Ending, RequestLog},
     status::Status,
 };
@@ -34,6 +35,8 @@ struct Subscribers {
     /// The request that the lease belongs to, until the lease is lost or its release has ended.
     request: Option<Arc<RequestLog>>,
     record: Option<Box<DefaultRecord>>,
+    /// Set if the lease is held for a job with a period.
+    job_run: Option<Arc<JobRun>>,
 }
 
 impl StatusPublisher {
@@ -106,6 +109,18 @@ impl StatusPublisher {
         }
     }
 
+    pub(crate) fn request(&self) -> Option<Arc<RequestLog>> {
+        self.subscribers.as_ref()?.request.clone()
+    }
+
+    pub(crate) fn job_run(&self) -> Option<&Arc<JobRun>> {
+        self.subscribers.as_ref()?.job_run.as_ref()
+    }
+
+    pub(crate) fn set_job_run(&mut self, run: Arc<JobRun>) {
+        self.subscribers.get_or_insert_default().job_run = Some(run);
+    }
+
     pub(super) fn record(&self) -> Option<&DefaultRecord> {
         self.subscribers.as_ref()?.record.as_deref()
     }
@@ -168,6 +183,11 @@ impl StatusPublisher {
         }
         if let Some(changed) = &subscribers.changed {
             changed.notify_waiters();
+        }
+        if let Some(run) = &subscribers.job_run
+            && self.job.was_told_to_stop()
+        {
+            run.note_stop_signal();
         }
     }
 }

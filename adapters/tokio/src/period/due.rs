@@ -1,10 +1,13 @@
 //! Checks whether a job is due in a period, and records its success.
 
-use std::time::{Duration, SystemTime};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
 use futures_util::future::Either;
 use tenure_core::{PeriodCheck, PeriodStep, Wait};
-use tenure_store::StoreError;
+use tenure_store::{JobState, StoreError};
 use tokio::time::timeout;
 
 use super::{
@@ -14,6 +17,7 @@ use super::{
 };
 use crate::{
     engine::Usage,
+    job_run::JobRun,
     process::{delay_close::DelayClose, thread},
     sharing::MultiGuard,
     status::Released,
@@ -29,6 +33,8 @@ pub struct Due {
     record: Record,
     /// The caller's wait for the lock, which also limits the check before the job.
     wait: Wait,
+    /// Set once a request has the job's lock.
+    run: Option<Arc<JobRun>>,
 }
 
 /// The result of [`Due::begin`].
@@ -57,7 +63,15 @@ impl Due {
                  skipped: check the unit of `due`, or of the period's start and end"
             );
         }
-        Self { check, record, wait }
+        Self { check, record, wait, run: None }
+    }
+
+    /// Ties this period to the locks of its request, of which the job's is the first.
+    pub(crate) fn under(self, guard: &MultiGuard) -> Self {
+        let run = guard.holdings()[0].exclusive().map(|lease| {
+            guard.view().begin_job_run(Arc::clone(lease.view().context()), lease.token())
+        });
+        Self { run, ..self }
     }
 
     /// Returns the start of the period.
@@ -86,8 +100,18 @@ impl Due {
     pub fn check(&self) -> impl Future<Output = Result<Option<Skip>, TurnError>> + Send + use<> {
         let due = self.clone();
         async move {
-            let Self { check, record, wait } = due.clone();
-            let decide = async move { record.drive(check, wait).await };
+            let Self { check, record, wait, run } = due.clone();
+            let decide = async move {
+                let step = record.drive(check, wait).await?;
+                match (run, step) {
+                    (Some(run), PeriodStep::Run) => run.start().await,
+                    (Some(run), PeriodStep::Done { .. } | PeriodStep::OtherRecord { .. }) => {
+                        run.skip();
+                    }
+                    _ => {}
+                }
+                Ok::<_, StoreError>(step)
+            };
             // The check needs tokio's timers, which only Tenure's thread is sure to have.
             let step =
                 if due.record.background { thread::run(decide).await? } else { decide.await };
@@ -111,8 +135,8 @@ impl Due {
     }
 
     /// Records that the job has succeeded in this period. Call it before releasing the lock, and
-    /// not for a job that was told to stop. It does nothing if the run was recorded before it
-    /// began.
+    /// not for a job that was told to stop. Call it even if the run was recorded before it began, or
+    /// its [attempt](crate::admin::last_attempt) counts as failed.
     ///
     /// A failed request is retried for the longer of 30 s and one TTL, even if the lease is lost,
     /// or if the future is dropped after its first poll. Each failure is logged, and passed to the
@@ -123,9 +147,26 @@ impl Due {
     /// [`TurnError::Store`] if the store refuses, or does not answer in that time. A refused login
     /// or a missing permission is retried too. The job may then run again in this period.
     pub fn finish(&self) -> impl Future<Output = Result<(), TurnError>> + Send + use<> {
+        let due = self.clone();
         let record = self.record_success();
-        let background = self.record.background;
-        async move { Ok(detached(background, record).await??) }
+        async move {
+            let background = due.record.background;
+            due.note_ending(JobState::Succeeded);
+            let both = async move {
+                let recorded = record.await;
+                due.write_ending().await;
+                recorded
+            };
+            Ok(detached(background, both).await??)
+        }
+    }
+
+    /// Records for operators that the job has failed or was stopped, for a caller that knows better
+    /// than its guard. Call it before releasing the lock. It waits at most one request's timeout.
+    #[doc(hidden)]
+    pub async fn abandon(&self, ending: JobState) {
+        self.note_ending(ending);
+        self.write_ending().await;
     }
 
     /// Like [`finish`](Self::finish), and then releases `guard`. Both begin with this call, and go
@@ -164,10 +205,13 @@ impl Due {
         let is_stopped = was_told_to_stop && self.records_success();
         let record = self.record_success();
         drop(guard.view().set_usage(Usage::Recording));
+        self.note_ending(if was_told_to_stop { JobState::Stopped } else { JobState::Succeeded });
 
+        let due = self.clone();
         let both = detached(self.record.background, async move {
             let recorded =
                 if is_stopped { Err(TurnError::Stopped) } else { record.await.map_err(Into::into) };
+            due.write_ending().await;
             let released = timeout(limit, guard.clean_up()).await.unwrap_or(Released::UNCONFIRMED);
             recorded.map(|()| released)
         });
@@ -182,6 +226,20 @@ impl Due {
         // After the timeout, the release goes on in the background.
         let release = async move { timeout(limit, release).await };
         let _ = detached(self.record.background, release).await;
+    }
+
+    fn note_ending(&self, ending: JobState) {
+        if let Some(run) = &self.run {
+            run.note_ending(ending);
+        }
+    }
+
+    /// Writes the end of the attempt while the lock is held, so that it is never shown as interrupted.
+    async fn write_ending(&self) {
+        if let Some(run) = &self.run {
+            run.end();
+            run.written().await;
+        }
     }
 
     /// Returns whether the record is written after the job, and not before.

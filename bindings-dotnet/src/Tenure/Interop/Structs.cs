@@ -58,6 +58,15 @@ internal struct NativeResult
 }
 
 [StructLayout(LayoutKind.Sequential)]
+internal unsafe struct NativeAttempt
+{
+    public long Token, StartedMs, EndedMs;
+    public nint State;
+    public uint Pid;
+    public fixed byte Host[256], Label[256];
+}
+
+[StructLayout(LayoutKind.Sequential)]
 internal struct NativeHolder
 {
     public long Token, RemainingMs, SinceMs;

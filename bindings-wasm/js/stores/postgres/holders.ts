@@ -16,5 +16,7 @@ export function postgresHolders(database: Database): HolderBackend {
       const { rows } = await database.withoutProbe(wasm().postgres_holder_read(false), [key], { signal });
       return rows.map(Object.values);
     },
+    writeAttempt: (name, token, record, signal) =>
+      database.withoutProbe(wasm().postgres_attempt({ name, token, record }), [], { signal }),
   };
 }

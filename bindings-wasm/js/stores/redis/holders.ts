@@ -28,5 +28,7 @@ export function redisHolders(server: RedisServer): HolderBackend {
       await server.run("redis_shared", { name }, { signal }, { checked: false, filter });
       return Array.from(status.matchAll(RECORDED), (match) => match.slice(1));
     },
+    writeAttempt: (name, token, record, signal) =>
+      server.run("redis_attempt", { name, token, record }, { signal }, { checked: false }),
   };
 }

@@ -36,7 +36,8 @@ import {
 } from "./transport.js";
 
 type Operation =
-  | `redis_admin_${"status" | "record" | "break"}`
+  | `redis_admin_${"status" | "record" | "break" | "attempt"}`
+  | "redis_attempt"
   | "redis_lock"
   | "redis_reserve"
   | "redis_reader"

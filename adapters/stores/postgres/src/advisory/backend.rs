@@ -29,7 +29,10 @@ use super::{
     row_wait_connector::RowWaitConnector,
     state::{Attempt, Holding},
 };
-use crate::row_waits::{NO_WAIT, RowWaits};
+use crate::{
+    errors::statement_failed,
+    row_waits::{NO_WAIT, RowWaits},
+};
 
 /// The most non-blocking acquires in flight. Renewals use the same sessions, and a renewal that
 /// times out behind too many acquires ends every lock of its session.
@@ -80,6 +83,14 @@ impl Backend {
                  from the store's profile",
             )),
         }
+    }
+
+    /// Runs a simple query that waits for no lock, on one of the sessions that hold locks.
+    pub(super) async fn run_simple(&self, query: &str) -> Result<(), StoreError> {
+        let _admitted = self.background.admit(self).await?;
+        let session = &self.pool.any_session().await?.connection.session;
+        let result = session.run_simple(query).await;
+        result.map_err(|error| statement_failed(session.address(), &error))
     }
 
     async fn acquire(

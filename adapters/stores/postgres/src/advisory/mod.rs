@@ -5,6 +5,7 @@ mod backend;
 mod connection;
 mod gates;
 mod heartbeat;
+mod job_attempts;
 mod pool;
 mod row_wait_connector;
 mod silence_limit;

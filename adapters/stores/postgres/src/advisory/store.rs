@@ -4,7 +4,8 @@ use tenure_core::{Nonce, Token, Waiting};
 use tenure_dialects::sql::NAME_MAX;
 use tenure_store::{
     Admin, AdminFuture, BreakOutcome, Call, ConnectError, Executing, Fences, Guarantees,
-    HolderInfo, Inspecting, Leaders, LockName, LockStatus, Page, Profile, Pruner, Store,
+    HolderInfo, Inspecting, JobAttempts, Leaders, LockName, LockStatus, Page, Profile, Pruner,
+    Store,
 };
 use tenure_support::{
     connecting,
@@ -146,6 +147,10 @@ impl Admin for PostgresAdvisoryStore {
 
     fn break_lock<'a>(&'a self, lock: &'a LockName, token: Token) -> AdminFuture<'a, BreakOutcome> {
         Box::pin(admin::break_lock(self, self.backend(), lock, token))
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
+        Some(self.backend())
     }
 }
 

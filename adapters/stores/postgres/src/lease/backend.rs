@@ -17,8 +17,8 @@ use tenure_dialects::{
     sql::{AdminStatements, Conversation, Key, Statement, Step},
 };
 use tenure_store::{
-    Answer, BreakOutcome, Call, DefaultRecords, LeaderRecord, LockName, PermitFuture, Permits,
-    Profile, Renewals, StoreError, Unanswered,
+    Answer, BreakOutcome, Call, DefaultRecords, JobAttempts, LeaderRecord, LockName, PermitFuture,
+    Permits, Profile, Renewals, StoreError, Unanswered,
 };
 use tenure_support::{
     admission::{AcquireLimit, BackgroundLimit, LeaseConnection as _, ROW_TIMEOUT, Scheduler},
@@ -240,6 +240,10 @@ impl LeaseBackend for Backend {
     }
 
     fn default_records(&self) -> Option<&dyn DefaultRecords> {
+        Some(self)
+    }
+
+    fn job_attempts(&self) -> Option<&dyn JobAttempts> {
         Some(self)
     }
 

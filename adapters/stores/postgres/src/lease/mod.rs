@@ -4,6 +4,7 @@ mod backend;
 mod batches;
 mod connection;
 mod default_records;
+mod job_attempts;
 mod listener;
 mod store;
 mod table_gate;
