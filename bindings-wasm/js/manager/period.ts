@@ -5,7 +5,7 @@ import { identifies } from "../lease/arguments.js";
 import { AttemptRecord, type JobEnding } from "./attempt-record.js";
 import { clock } from "../runtime/clock.js";
 import { askDirectly } from "../stores/direct-request.js";
-import { LeaseLostError, abortReason, isPermanent, printable } from "../base/errors.js";
+import { LeaseLostError, TimeLimitError, abortReason, isPermanent, printable } from "../base/errors.js";
 import type { Bindings } from "../generated/glue.js";
 import type { Bounds, FailedRaise, PeriodStep, Periods, RecordFailure } from "../generated/types.js";
 import type { HeldLease } from "../lease/held-lease.js";
@@ -139,7 +139,9 @@ export class Period {
 
   /** A callback's failure aborts the lease's signal too, which does not count. */
   #wasToldToStop({ signal }: Releasable): boolean {
-    const isAfterFailure = signal.reason instanceof LeaseLostError && signal.reason.reason === "released";
+    const { reason } = signal;
+    const isRelease = reason instanceof LeaseLostError && reason.reason === "released";
+    const isAfterFailure = isRelease && !(reason instanceof TimeLimitError);
     const caller = this.#options.signal;
     return (signal.aborted && !isAfterFailure) || (caller ? hasStopped(caller) : false);
   }
