@@ -16,7 +16,8 @@ DAY = {"period": (86_400, 2 * 86_400)}
 
 
 def state_after(store, name, error=None, **options):
-    with contextlib.suppress(ValueError, KeyboardInterrupt, SystemExit), store.lock(name, **options):
+    endings = (ValueError, KeyboardInterrupt, SystemExit)
+    with contextlib.suppress(*endings), store.lock(name, **options):
         if error:
             raise error
     return store.last_attempt(name).state
