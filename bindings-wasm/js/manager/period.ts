@@ -2,7 +2,7 @@
 import { derivedName } from "../wasm/access.js";
 import type { Acquisition } from "../lease/acquisition.js";
 import { identifies } from "../lease/arguments.js";
-import { AttemptRecord, type JobEnding } from "./attempt-record.js";
+import { AttemptRecord, type JobEnding } from "./attempt.js";
 import { clock } from "../runtime/clock.js";
 import { askDirectly } from "../stores/direct-request.js";
 import { LeaseLostError, TimeLimitError, abortReason, isPermanent, printable } from "../base/errors.js";
