@@ -286,7 +286,8 @@ class BaseLease(BlockManager):
         self, block: Block, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         try:
-            self._note_block_ending(kind, error)
+            if self._native.period is not None:
+                self._note_block_ending(kind, error)
             if self._records_success and (job := cast(JobLease, self))._has_succeeded(kind, error):
                 return job.done()
             is_harmless = kind is None and self._has_only_fenced()
@@ -305,7 +306,8 @@ class BaseLease(BlockManager):
         try:
             canceller, self._canceller = self._canceller, None
             cancelled_by_loss = canceller is not None and canceller.stop()
-            self._note_block_ending(kind, error)
+            if self._native.period is not None:
+                self._note_block_ending(kind, error)
             if isinstance(error, GeneratorExit) and not can_await_while_closing(error):
                 self._begin_release()
                 return self._report_loss(error)
@@ -322,9 +324,6 @@ class BaseLease(BlockManager):
         self, kind: type[BaseException] | None, error: BaseException | None
     ) -> None:
         """Report how a job's block has ended, unless its record or a plain release shows that."""
-        if self._native.period is None:
-            return
-
         if kind is None:
             if not self._records_success and self._unreported_error() is None:
                 self._native.note_job_ending(has_returned=True)
