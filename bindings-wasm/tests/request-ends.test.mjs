@@ -35,10 +35,14 @@ const KINDS = {
 };
 
 for (const [kind, request] of Object.entries(KINDS)) {
+  const ran = (outcome, heldMs, job) => ({ ...end(outcome, 0, heldMs), ...(kind === "a period" && { job }) });
+
   test(`${kind} is released, also if its work fails`, async () => {
-    await expectEnds([end("released", 0, 700)], ({ locks }) => request(locks, {}, () => sleep(700)));
+    await expectEnds([ran("released", 700, "done")], ({ locks }) => request(locks, {}, () => sleep(700)));
     const failing = () => sleep(700).then(() => assert.fail("broken"));
-    await expectEnds([end("released", 0, 700)], ({ locks }) => assert.rejects(request(locks, {}, failing), /broken/));
+    await expectEnds([ran("released", 700, "failed")], ({ locks }) =>
+      assert.rejects(request(locks, {}, failing), /broken/),
+    );
   });
 
   test(`${kind} is busy after a try or a timeout, and cancelled by another signal or by close`, () =>
@@ -60,7 +64,7 @@ for (const [kind, request] of Object.entries(KINDS)) {
     ));
 
   test(`${kind} is lost at its time limit`, () =>
-    expectEnds([end("lost", 0, 500)], async ({ locks }) => {
+    expectEnds([ran("lost", 500, "failed")], async ({ locks }) => {
       await assert.rejects(
         request(locks, { atMost: 500 }, () => sleep(900)),
         LeaseLostError,
@@ -114,7 +118,7 @@ test("a release that finds the lease gone is a loss", () => {
 });
 
 test("a job that is not due has held its lock", () =>
-  expectEnds([end("released", 0, 0)], async ({ locks, rival }) => {
+  expectEnds([{ ...end("released", 0, 0), job: "not_due" }], async ({ locks, rival }) => {
     await rival.request("job", { atLeast: 60_000 }, noWork);
     assert.equal(await locks.acquire("job", { atLeast: 60_000 }), null);
   }));
