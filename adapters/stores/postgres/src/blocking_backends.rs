@@ -56,7 +56,7 @@ async fn last_locker_of_fence(client: &Client, key: Key) -> Option<String> {
     let messages = client.simple_query(&query).await.ok()?;
     messages.iter().find_map(|message| match message {
         SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
-        _ => None,
+        SimpleQueryMessage::CommandComplete(_) | SimpleQueryMessage::RowDescription(_) | _ => None,
     })
 }
 
