@@ -98,8 +98,9 @@ Test tiers
                           that part of `long`, `dist-build` for `cargo xtask dist`,
                           `dist-tools` for `cargo xtask dist TARGET`, `docs` for the manual,
                           `c-kit` for `cargo xtask dist c-kit`, `fuzz` for `cargo xtask fuzz`,
-                          `budgets` for `cargo xtask budgets`, `proof` for the proofs and
-                          `long protocol`, and `linters` for `check --quick`
+                          `budgets` for `cargo xtask budgets`, `bench` for the benchmarks' peers,
+                          `proof` for the proofs and `long protocol`, and `linters` for
+                          `check --quick`
   prepare                 the start of `.ci/run`: `check --quick` with every linter, and `setup ci`
 
 Single steps

@@ -253,7 +253,7 @@ fn hand_offs(printed: &mut String) -> Result<()> {
 fn contended(printed: &mut String) -> Result<()> {
     let mut bench = program("contended")?;
     bench.env("TENURE_PYTHON", setup::python()?);
-    setup::require("long")?;
+    setup::require("bench")?;
     bench.env("NODE_PATH", setup::node_packages());
     let mut running = Vec::new();
     for name in ["redis", "postgres", "etcd", "zookeeper"] {

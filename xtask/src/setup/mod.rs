@@ -214,9 +214,10 @@ fn needs(part: &str) -> Result<Vec<Need>> {
             &[System(system::RELEASE_CHECKS), System(CMAKE), Need::RustSource],
         )?,
         "ci" => all(&CI, &[System(CURATOR)])?,
+        "bench" => all(&["ci"], &[Npm(NpmTree::Interop)])?,
         "long" => all(
             &[
-                "ci",
+                "bench",
                 "failover",
                 "galera",
                 "network",
@@ -233,7 +234,7 @@ fn needs(part: &str) -> Result<Vec<Need>> {
                 "dist",
                 "portability",
             ],
-            &[Npm(NpmTree::Interop), Cargo(CARGO_HACK)],
+            &[Cargo(CARGO_HACK)],
         )?,
         "fuzz" => vec![Cargo(CARGO_FUZZ)],
         "soak" => all(&["long", "fuzz"], &[Cargo(CARGO_DENY), Cargo(CARGO_MUTANTS)])?,
