@@ -5,7 +5,7 @@ use std::{env, fs, path::PathBuf};
 use anyhow::{Result, bail};
 
 use crate::{
-    bench, docs, forwarding,
+    bench, budgets, docs, forwarding,
     install_table::missing_tools,
     invariants, links, linters, lite, mutants, package, portable_command,
     report::Report,
@@ -59,6 +59,7 @@ pub(crate) fn quick_steps(report: &mut Report) {
     report.step("check: the invariants' tests", invariants::check);
     report.step("check: the docs' links", links::check);
     report.step("check: the site's sidebar has every page", docs::lists_every_page);
+    budgets::check_words(report);
     report.step("check: the verification logs", verification::check);
     report.step("check: the summary of the benchmarks", bench::page::summary_is_current);
     report.step("check: the benchmarks' tables of budgets", bench::page::budgets_are_current);

@@ -114,8 +114,10 @@ Single steps
   released-docs [LANGUAGE…]
                           run the examples of the last release's docs against this code; or only
                           those for rust (with the shell's), python, wasm, c, go or dotnet
-  budgets [--update]      compare the counts of requests and the bundles' sizes with budgets.tsv;
-                          --update rewrites it, with the firmware's flash if its tools are installed
+  budgets [--update [words]]
+                          compare the counts of requests, the bundles' sizes and the manual's words
+                          with budgets.tsv; --update rewrites it, with the firmware's flash if its
+                          tools are installed, or only the words
   behaviour [--store NAME]
                           the behaviour suite on every store, on one, or on a current server
                           (etcd-3.5, kvrocks, mysql-9, postgres-18, redis-8, valkey-9)

@@ -98,7 +98,9 @@ fn with_origin(page: &str, origin: &str, benchmarks: &[&str]) -> Result<String> 
 
 fn with_budgets(page: &str) -> Result<String> {
     let mut page = page.to_owned();
-    for (group, figures) in budget_tables::of(&table::read()?) {
+    let mut rows = table::read()?;
+    rows.retain(|row| row.unit != table::WORDS);
+    for (group, figures) in budget_tables::of(&rows) {
         page = replace(&page, &format!("budgets: {group}"), &figures)?;
     }
     Ok(page)

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use super::table::Row;
+use super::table::{Row, WORDS};
 
 /// How far a size may be from its budget, in either direction.
 const PERCENT: u64 = 1;
 
 /// The same, if the budget was measured with other versions of the tools.
 const PERCENT_WITH_OTHER_TOOLS: u64 = 10;
+
+/// How far a part of the manual may be from its budget, in either direction.
+const PERCENT_OF_WORDS: u64 = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
@@ -45,6 +48,7 @@ impl Comparison {
                 self.other_tools.insert(format!("measured with {now}\nbudgeted with {before}"));
                 PERCENT_WITH_OTHER_TOOLS
             }
+            (None, None) if row.unit == WORDS => PERCENT_OF_WORDS,
             (None, _) | (_, None) => 0,
         };
 
@@ -87,6 +91,14 @@ mod tests {
             let failure =
                 format!("Examples | A page | bytes: {bytes}, but the budget is 1000 ± 1%");
             assert_eq!(compared(bytes).failures, [failure]);
+        }
+    }
+
+    #[test]
+    fn words_get_three_percent_in_both_directions() {
+        let part = |words| Row::count("Manual", "Tasks", WORDS, words);
+        for (words, failures) in [(969, 1), (970, 0), (1_030, 0), (1_031, 1)] {
+            assert_eq!(compare(&[part(words)], &[part(1_000)]).failures.len(), failures, "{words}");
         }
     }
 

@@ -6,6 +6,7 @@ mod counts;
 mod flash;
 pub(crate) mod table;
 mod tools;
+mod words;
 
 use anyhow::{Result, bail};
 
@@ -18,24 +19,33 @@ use crate::{
 };
 
 const UPDATE: &str = "cargo xtask budgets --update";
+const UPDATE_WORDS: &str = "cargo xtask budgets --update words";
 
 /// The rows that one function measures.
 struct Part {
     name: &'static str,
     groups: &'static [&'static str],
     measure: fn() -> Result<Vec<Row>>,
+    /// The command that rewrites the rows.
+    update: &'static str,
 }
 
-const COUNTS: Part = Part { name: "counts", groups: &counts::GROUPS, measure: counts::measure };
-const BUNDLES: Part = Part { name: "bundles", groups: &bundles::GROUPS, measure: bundles::measure };
-const FLASH: Part = Part { name: "flash", groups: &[flash::GROUP], measure: flash::measure };
+const COUNTS: Part =
+    Part { name: "counts", groups: &counts::GROUPS, measure: counts::measure, update: UPDATE };
+const BUNDLES: Part =
+    Part { name: "bundles", groups: &bundles::GROUPS, measure: bundles::measure, update: UPDATE };
+const FLASH: Part =
+    Part { name: "flash", groups: &[flash::GROUP], measure: flash::measure, update: UPDATE };
+const WORDS: Part =
+    Part { name: "words", groups: &[words::GROUP], measure: words::measure, update: UPDATE_WORDS };
 
 /// Runs `cargo xtask budgets`.
 pub(crate) fn run_with(args: &[&str]) -> Result<()> {
     let steps = match args {
         [] => check_steps,
         ["--update"] => update_steps,
-        _ => bail!("the usage is budgets [--update]"),
+        ["--update", "words"] => return report::of(|report| update(report, &WORDS)),
+        _ => bail!("the usage is budgets [--update [words]]"),
     };
     setup::require("budgets")?;
     report::of(steps)
@@ -52,13 +62,20 @@ pub(crate) fn check_flash(report: &mut Report) {
     check(report, &FLASH);
 }
 
+/// Checks the manual's words, which needs no build.
+pub(crate) fn check_words(report: &mut Report) {
+    check(report, &WORDS);
+}
+
 fn check_steps(report: &mut Report) {
+    check_words(report);
     if report.passes(build_clients) {
         check_built(report);
     }
 }
 
 fn update_steps(report: &mut Report) {
+    update(report, &WORDS);
     if report.passes(build_clients) {
         update(report, &COUNTS);
         update(report, &BUNDLES);
@@ -88,7 +105,8 @@ fn check(report: &mut Report, part: &Part) {
 
         if !comparison.failures.is_empty() {
             let rows = comparison.failures.join("\n");
-            bail!("{rows}\nIf that is intended, run `{UPDATE}`, and commit {FILE} with the cause.");
+            let update = part.update;
+            bail!("{rows}\nIf that is intended, run `{update}`, and commit {FILE} with the cause.");
         }
         Ok(())
     });

@@ -8,6 +8,9 @@ use crate::shell::root;
 
 pub(crate) const FILE: &str = "budgets.tsv";
 
+/// The unit of the manual's rows.
+pub(crate) const WORDS: &str = "words";
+
 const HEADER: &str = "group\tsubject\tunit\tfigure\ttools";
 
 /// The tools of a count, which depends on none.
@@ -16,7 +19,7 @@ const ANY_TOOLS: &str = "any";
 /// One cost. Its group, subject and unit identify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
-    /// The rows that are measured together, and share a table on the benchmark page.
+    /// The rows that are measured together. All but the manual's have a table on the benchmark page.
     pub(crate) group: String,
     pub(crate) subject: String,
     pub(crate) unit: String,

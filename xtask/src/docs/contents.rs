@@ -12,6 +12,12 @@ const SUMMARY: &str = "docs/SUMMARY.md";
 /// The lines of the sidebar, which has every page.
 pub(super) struct Contents(Vec<Line>);
 
+/// The pages below one heading of the sidebar.
+pub(crate) struct Part {
+    pub(crate) title: String,
+    pub(crate) pages: Vec<String>,
+}
+
 enum Line {
     /// A heading, or an entry without a page.
     Text(String),
@@ -51,6 +57,30 @@ impl Contents {
             Line::Entry { file, .. } => Some(file),
             Line::Text(_) => None,
         })
+    }
+
+    /// Returns the parts. Each page before the first one is a part of its own, named by its path.
+    pub(super) fn parts(&self) -> Vec<Part> {
+        let mut parts: Vec<Part> = Vec::new();
+        // The first line is the title of the whole sidebar.
+        for line in self.0.iter().skip(1) {
+            match line {
+                Line::Text(text) => {
+                    if let Some(title) = text.strip_prefix("# ") {
+                        parts.push(Part { title: title.into(), pages: Vec::new() });
+                    }
+                }
+                Line::Entry { start, file } => match parts.last_mut() {
+                    Some(part) if start.trim_start().starts_with('-') => {
+                        part.pages.push(file.clone())
+                    }
+                    Some(_) | None => {
+                        parts.push(Part { title: file.clone(), pages: vec![file.clone()] })
+                    }
+                },
+            }
+        }
+        parts
     }
 
     /// Returns the `SUMMARY.md` of the prepared copy, which ends with the pages of `sources`.
@@ -99,5 +129,25 @@ impl Line {
     fn named(file: &str) -> Self {
         let name = file.trim_end_matches("/README.md").replace('_', "\\_");
         Self::Entry { start: format!("  - [{name}"), file: file.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_follow_the_headings() {
+        let text = "# Summary\n[Top](../README.md)\n# Tasks\n- [A](a.md)\n  - [B](b.md)\n# Stores\n- [C](c.md)";
+
+        let parts = Contents(text.lines().map(Line::parse).collect()).parts();
+
+        let found: Vec<_> = parts.iter().map(|part| (&*part.title, part.pages.join(" "))).collect();
+        let expected = [
+            ("README.md", "README.md".into()),
+            ("Tasks", "docs/a.md docs/b.md".into()),
+            ("Stores", "docs/c.md".into()),
+        ];
+        assert_eq!(found, expected);
     }
 }

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::{Context as _, Result};
 
-use self::contents::Contents;
+use self::contents::{Contents, Part};
 use crate::{
     setup::{self, MDBOOK},
     shell::{command, output, root, run, source_files, target},
@@ -57,6 +57,11 @@ pub(crate) fn build_pages() -> Result<()> {
 /// Fails if a page under `docs` has no place in the sidebar.
 pub(crate) fn lists_every_page() -> Result<()> {
     Contents::read(&existing_files()?).map(drop)
+}
+
+/// Returns the parts of the sidebar, with their pages.
+pub(crate) fn parts() -> Result<Vec<Part>> {
+    Ok(Contents::read(&existing_files()?)?.parts())
 }
 
 /// Writes every page, every file that a page links to, and the table of contents into `folder`.
