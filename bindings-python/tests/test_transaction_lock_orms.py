@@ -3,6 +3,7 @@
 import asyncio
 import types
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import django.db
 import psycopg
@@ -276,8 +277,14 @@ def test_the_guides_example_for_sqlalchemy_keeps_every_deposit(bank, async_engin
     assert balance(bank) == 10
 
 
-def test_the_guides_example_for_several_locks_keeps_every_payment(bank, async_engine):
-    pay = guide_example("transaction-lock", "Python", Account=Account)["pay_interest"]
+def test_locking_before_loading_keeps_every_payment(bank, async_engine):
+    async def pay(session, numbers):
+        async with session.begin():
+            for number in sorted(numbers):
+                await tenure.lock_transaction_async(session, f"account:{number}")
+            for number in numbers:
+                account = await session.get(Account, number)
+                account.balance += 1
 
     async def pay_concurrently():
         await asyncio.gather(*(pay(AsyncSession(async_engine), [7]) for _ in range(4)))
@@ -293,24 +300,24 @@ def test_the_guides_shared_lock_lets_in_a_reader_and_no_writer(bank, engine):
         assert not is_free(bank)
 
 
-def test_the_guides_test_runs_on_sqlite():
+def test_the_call_can_be_replaced_on_sqlite_as_the_guide_says():
     engine = sqlalchemy.create_engine("sqlite://")
     Base.metadata.create_all(engine)
     statement = guide_example("transaction-lock", "A shared lock", Account=Account)["statement"]
-    names = {"Account": Account, "statement": statement}
-    test = guide_example("transaction-lock", "Testing on SQLite", **names)["test_statement"]
 
     with orm.Session(engine) as session:
         with pytest.raises(tenure.Unsupported):
             statement(session)
-        test(session)
+
+        session.add(Account(id=7, balance=10))
+        with mock.patch("tenure.lock_transaction", autospec=True) as lock:
+            assert statement(session) == 10
+            lock.assert_called_once_with(session, "account:7", shared=True)
+
+            lock.side_effect = tenure.Busy("the lock is held")
+            with pytest.raises(tenure.Busy):
+                statement(session)
     engine.dispose()
-
-
-def undetected(**names):
-    django_names = {"connection": django.db.connection, "transaction": transaction}
-    heading = "What cannot be detected"
-    return guide_example("transaction-lock", heading, tenure=tenure, **django_names, **names)
 
 
 def test_a_read_before_the_lock_loses_an_update_as_the_guide_warns(bank, engine, django_account):
@@ -323,7 +330,10 @@ def test_a_read_before_the_lock_loses_an_update_as_the_guide_warns(bank, engine,
         holder.execute("UPDATE accounts SET balance = 5")
         thread.submit(commit_for_waiter)
         with transaction.atomic():
-            undetected(Account=django_account)["read_before_the_lock"]()
+            account = django_account.objects.get(id=7)
+            tenure.lock_transaction(django.db.connection, "account:7")
+            account.balance += 10
+            account.save()
     assert balance(bank) == 10
 
 
@@ -340,22 +350,28 @@ def test_a_read_from_a_replica_loses_an_update_as_the_guide_warns(
         replica.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT")
         bank.sql("UPDATE accounts SET balance = 5")
         with transaction.atomic():
-            undetected(Account=django_account)["read_from_a_replica"]()
+            tenure.lock_transaction(django.db.connection, "account:7")
+            account = django_account.objects.get(id=7)
+            account.balance += 10
+            account.save()
     assert balance(bank) == 10
 
 
 def test_a_rollback_to_a_savepoint_releases_the_lock_as_the_guide_warns(
     bank, engine, django_account
 ):
-    examples = undetected(Account=django_account, IntegrityError=django.db.IntegrityError)
     with transaction.atomic():
-        examples["roll_back_a_savepoint"]()
+        with pytest.raises(django.db.IntegrityError), transaction.atomic():
+            tenure.lock_transaction(django.db.connection, "account:7")
+            django_account.objects.create(id=7, balance=0)
+        django_account.objects.get(id=7)
         assert is_free(bank)
 
 
 def test_an_early_commit_releases_the_lock_as_the_guide_warns(bank, engine):
-    examples = undetected(Account=Account, write_audit_log=orm.Session.commit)
     with orm.Session(engine) as session:
-        examples["commit_early"](session)
+        tenure.lock_transaction(session, "account:7")
+        session.commit()
+        session.get(Account, 7).balance += 10
         assert session.in_transaction()
         assert is_free(bank)
