@@ -35,7 +35,7 @@ test("a pool without a listener is found", () => {
 test("every documented pg pool has a listener for errors", () => {
   const listing = execFileSync("git", ["ls-files", "-z", "--", ...SOURCES], { cwd: ROOT, encoding: "utf8" });
   const paths = listing.split("\0").filter((path) => path && existsSync(join(ROOT, path)));
-  assert.ok(paths.includes("docs/stores/javascript-postgres.md"));
+  assert.ok(paths.includes("docs/stores/javascript.md"));
 
   const poolsIn = (path) => unguardedPools(readFileSync(join(ROOT, path), "utf8")).map((pool) => `${path}: ${pool}`);
   assert.deepEqual(paths.flatMap(poolsIn), []);
