@@ -18,10 +18,6 @@ fn shut() {}
 
 fn raise_alarm() {}
 
-async fn lead(_: tenure_embassy::Token) {}
-
-async fn report_to(_: &[u8], _: tenure_embassy::Token) {}
-
 fn deep_sleep() -> ! {
     unreachable!()
 }
