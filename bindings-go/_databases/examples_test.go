@@ -59,12 +59,12 @@ func TestTheFunctionsInTheReadmeAreTheExamples(t *testing.T) {
 		return string(text)
 	}
 	var examples string
-	for _, file := range []string{"deposit.go", "pay.go", "service.go"} {
+	for _, file := range []string{"deposit.go", "pay.go"} {
 		examples += read("../examples/postgres/" + file)
 	}
 
 	functions := strings.Split(read("../README.md"), "```go\nfunc ")[1:]
-	if len(functions) != 3 {
+	if len(functions) != 2 {
 		t.Fatalf("the README has %d functions", len(functions))
 	}
 	for _, rest := range functions {
