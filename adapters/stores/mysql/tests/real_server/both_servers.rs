@@ -139,9 +139,10 @@ async fn a_get_lock_name_is_counted_in_one_database_only() {
 async fn users_with_least_privileges_notice_each_others_counter_when_they_contend() {
     let (server, mut admin) = server(&[]).await;
 
-    // Each database gets a user with exactly the privileges that the README lists.
-    let readme = include_str!("../../README.md");
-    let grants = readme.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
+    // Each database gets a user with exactly the privileges that the store's page lists.
+    let page = include_str!("../../../../../docs/stores/mysql.md");
+    let grants = page.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
+    let grants: String = grants.lines().map(|line| line.split("--").next().unwrap()).collect();
     let mut stores = Vec::new();
     for database in ["one", "two"] {
         init(&url(server.port(), database)).await.unwrap();

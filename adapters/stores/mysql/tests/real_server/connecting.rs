@@ -280,9 +280,9 @@ async fn weak_server_defaults_are_overridden() {
 #[tokio::test]
 async fn the_documented_privileges_are_sufficient() {
     let database = Database::new().await;
-    let readme = include_str!("../../README.md");
-    let statements = readme.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
-    let mut statements = statements.split_inclusive(";\n");
+    let page = include_str!("../../../../../docs/stores/mysql.md");
+    let statements = page.split("CREATE USER").nth(1).unwrap().split("```").next().unwrap();
+    let mut statements = statements.lines().map(|line| line.split(';').next().unwrap());
     let mut admin = database.client().await;
     admin.query_drop(format!("CREATE USER{}", statements.next().unwrap())).await.unwrap();
     let url = database.url().replace("root@", "locker:password@");
