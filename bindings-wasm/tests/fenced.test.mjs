@@ -263,7 +263,7 @@ test("the guide's deposit is made for the holder, and refused for an older token
 
 test("the examples of the README and of the store's page pay an order", limit, async () => {
   await admin("CREATE TABLE orders AS SELECT 7 AS id, false AS paid, false AS due");
-  const [program] = blocksOf("stores/javascript-postgres", "A lock and a fenced transaction");
+  const [program] = blocksOf("stores/javascript", "A lock and a fenced transaction");
   const options = { cwd: import.meta.dirname, env: { DATABASE_URL: url } };
   await promisify(execFile)(execPath, ["--input-type=module", "--eval", program], options);
   assert.equal(await admin("SELECT paid FROM orders"), true);

@@ -9,9 +9,9 @@ use tenure_guide::{PAGES, Shell, markdown, page, shell_examples};
 const RUN_BY_PACKAGES: [&str; 9] = [
     "docs/guide/coming-from.md",
     "docs/guide/fencing.md",
+    "docs/guide/leader-election.md",
     "docs/guide/logs.md",
     "docs/guide/pauses.md",
-    "docs/guide/pauses-on-a-database.md",
     "docs/guide/recipes.md",
     "docs/guide/testing.md",
     "docs/guide/transaction-lock.md",
