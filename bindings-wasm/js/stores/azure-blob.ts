@@ -13,8 +13,8 @@ import { connectTimeoutIn } from "./timeouts.js";
 
 /**
  * Returns a store in which each lock is a lease on a blob in this Azure Storage container. Authenticate with a shared
- * access signature in the URL that allows read, write and create, or with an `Authorization` header. The TTL must be
- * from 15 to 60 s. The account is checked before the first lock, which creates the empty blob `~probe`.
+ * access signature in the URL that allows read, write and create, or with an `Authorization` header. The TTL is clamped
+ * to between 15 and 60 s. The account is checked before the first lock, which creates the empty blob `~probe`.
  */
 export function azureBlob(container: string, options: HttpOptions = {}): Store & Closable {
   httpAddress(container, options);
