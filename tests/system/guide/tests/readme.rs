@@ -28,8 +28,6 @@ fn every_block_is_run_by_a_test() -> Result<()> {
         ("Rust", "rust"),
         // `bindings-python/tests/test_front_page.py`
         ("Why you may need a fence", "python"),
-        // A doctest
-        ("How it is built", "rust"),
     ];
 
     let blocks = markdown::blocks(&page(README)?);
