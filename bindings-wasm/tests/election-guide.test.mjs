@@ -9,8 +9,8 @@ import { lose } from "tenure/testing";
 
 const page = readFileSync(new URL("../../docs/guide/leader-election.md", import.meta.url), "utf8");
 const [, example] = /^```js\n(.*?)^```/ms.exec(page);
-// A `data:` module cannot import a package by its name. `tenure` has the same classes, and the memory store.
-const source = example.replace('"tenure/redis"', JSON.stringify(import.meta.resolve("tenure")));
+// A `data:` module cannot import a package by its name.
+const source = example.replace('"tenure/redis"', JSON.stringify(import.meta.resolve("tenure/redis")));
 const { lead } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
 
 test("the guide's leader campaigns again after a loss", async (t) => {
