@@ -75,7 +75,9 @@ pub(crate) async fn main(args: args::Doctor) -> Result<u8, Failure> {
             Tenancy::Session => "no TTL; a lock lasts as long as its session",
             _ => "unknown",
         };
-        let warnings: String = findings.iter().map(|it| format!("warning:  {it}\n")).collect();
+        let address = visible(address.to_string().as_bytes());
+        let warning_line = |text: &String| format!("warning:  {}\n", visible(text.as_bytes()));
+        let warnings: String = findings.iter().map(warning_line).collect();
         let round_trip = micros(round_trip);
         let scope = scope_line(&*store);
         format!(

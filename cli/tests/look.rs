@@ -41,6 +41,22 @@ fn doctor_shows_the_guarantees() {
     assert!(json["clock"]["resolution_ns"].is_u64(), "{json}");
 }
 
+/// A folder in memory gets a warning that repeats its path.
+#[cfg(target_os = "linux")]
+#[test]
+fn doctor_escapes_control_characters_in_the_address_and_the_warnings() {
+    let memory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let folder = format!("{}/red\x1b[31m", memory.path().display());
+
+    let text = stdout(&Home::new().output(["doctor", &folder]));
+
+    assert!(!text.contains('\x1b'), "{text:?}");
+    for start in ["store:", "warning:"] {
+        let line = text.lines().find(|line| line.starts_with(start)).unwrap();
+        assert!(line.contains(r"red\u{1b}[31m"), "{line}");
+    }
+}
+
 #[test]
 fn the_demo_shows_the_three_scenes() {
     let home = Home::new();
