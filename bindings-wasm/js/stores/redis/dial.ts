@@ -1,4 +1,4 @@
-// Connects to the first address of a name that answers. Node's own `autoSelectFamily` abandons an address after 250 ms,
+// Connects to the first address of a name that answers. Node's own `autoSelectFamily` abandons an address after 500 ms,
 // so it cannot reach a distant server whose last address is dead.
 import type { Socket } from "node:net";
 
