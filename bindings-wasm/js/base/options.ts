@@ -83,8 +83,9 @@ export interface LockOptions extends LeaseOptions {
    * Cancels the wait, and the check whether a scheduled job is due. The request rejects when it has cleaned up at the
    * store, or after 1 s. It does not end a lease that was granted.
    *
-   * If it aborts while a scheduled job runs, that job is not recorded as done. A `TimeoutError`, as from
-   * `AbortSignal.timeout`, counts only if the job then reads the signal. Limit the job with `atMost`.
+   * If it aborts while a scheduled job runs, that job is not recorded as done, unless it has `atLeast` or `noRetry`. A
+   * `TimeoutError`, as from `AbortSignal.timeout`, counts only if the job then reads the signal. Limit the job with
+   * `atMost`.
    */
   signal?: AbortSignal | undefined;
   /**
