@@ -1,4 +1,4 @@
-//! Chooses the member to connect to, and keeps the client from reaching a different cluster.
+//! Chooses the member to connect to, and checks the cluster of one that the self-check missed.
 
 use std::{
     fmt,

@@ -49,7 +49,7 @@ pub(crate) async fn self_check(client: &Client) -> Result<(Guarantees, String), 
         join(settings::read(&connection, deadline.max(members_deadline)), named).await;
     let guarantees = judge(in_use, &named)?;
 
-    // Pin the cluster's ID, so that later connections cannot reach another cluster.
+    // Pin the cluster's ID, so that a member that has not answered must confirm it later.
     let cluster = named.iter().fold(in_use, |all, (_, member)| all.merge(*member)).cluster();
     let Some(id) = cluster else {
         return Ok((guarantees, format!("the cluster at {}", client.address())));
